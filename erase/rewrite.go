@@ -57,6 +57,9 @@ func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Di
 	if e.m.Postgres == nil {
 		return nil, nil
 	}
+	// Neither a resync nor the method select of release 0.5.0 names the producer of its deletes.
+	cursor := e.m.Postgres
+	hasOnlySourceDeletes := cursor.Select != nil && !cursor.Copy.Clears && e.m.EditedIn == 0 && !e.m.HasDoubt(manifest.DoubtRestored)
 	isDeleted, last := make(map[segments.Digest]bool), make(map[segments.Digest]segments.Position)
 	for _, h := range found {
 		file, err := e.topic.OpenSegment(ctx, h.segment())
@@ -70,7 +73,8 @@ func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Di
 			digest := e.topic.Hasher().Digest(m.Key)
 			if at, isKnown := last[digest]; !isKnown || m.Position.After(at) {
 				last[digest] = m.Position
-				isDeleted[digest] = m.Producer.V == primarykey.Deleter || m.Producer.V == primarykey.Updater
+				isOfSource := m.Producer.V == primarykey.Deleter || m.Producer.V == primarykey.Updater || hasOnlySourceDeletes
+				isDeleted[digest] = m.Kind == segments.KindTombstone && isOfSource
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func addCalls(ctx context.Context, batch *appender.Batch, calls []*call) (taken 
 	for i := 0; i < len(taken); {
 		before := batch.Last()
 		stream := Settings{}.stream(format.Messages, nil, taken[i].open)
-		_, err := batch.Add(ctx, stream, appender.Options{Unit: format.Messages})
+		_, err := batch.Add(ctx, stream, appender.Options{Unit: format.Messages, Remember: rememberByHand})
 		stream.Close()
 		if err == nil {
 			i++

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
@@ -23,6 +25,12 @@ type Moves struct {
 
 	// Move is called for each row, and may give it another Key and Value. A nil Key deletes it.
 	Move func(row *segments.Message) error
+
+	// ChangesValues also appends the rows to which Move has given only another Value.
+	ChangesValues bool
+
+	// Types, if it is not nil, is the type of all rows afterwards, and replaces the columns of the tables.
+	Types *declared.Type
 
 	// Confirm is called after all calls of Move and Omit, and before anything is added. It is told whether a row will have the
 	// key Wanted. An error ends the run. It may be nil.
@@ -74,6 +82,7 @@ type mover struct {
 	next     func(*reconcile.Difference) error
 	messages []segments.Message
 	line     int64
+	isAtEnd  bool
 }
 
 // findNewKeys folds the stored messages with a join, which it closes, and fills byNewKey.
@@ -93,6 +102,11 @@ func (m *mover) findNewKeys(ctx context.Context, byOldKey *reconcile.Join) error
 		case row.Key == nil:
 			return m.byNewKey.Emit(reconcile.Place{Number: held.Number}, m.deleteOf(held.Key, &row))
 		case bytes.Equal(row.Key, held.Key):
+			if m.ChangesValues && !bytes.Equal(row.Value, held.Value) {
+				if err := m.byNewKey.Emit(reconcile.Place{Number: held.Number}, m.rule.Overwrite(&held.Message, &row)...); err != nil {
+					return err
+				}
+			}
 			row.Value, row.Properties = nil, nil
 			return m.byNewKey.AddStored(&row)
 		}
@@ -153,6 +167,7 @@ func (m *mover) Next(_ context.Context, rec *appender.Record) error {
 	m.messages = m.messages[:0]
 	for next := (reconcile.Difference{Following: 1}); next.Following > 0; {
 		if err := m.next(&next); err != nil {
+			m.isAtEnd = err == io.EOF
 			return err
 		}
 		next.PublishTime = format.Untimed
@@ -170,6 +185,9 @@ func (m *mover) Next(_ context.Context, rec *appender.Record) error {
 // Save makes the commit conflict with an erasure, whose rows it could bring back.
 func (m *mover) Save(to *manifest.Append, _ bool) appender.Urgency {
 	to.Comparison = &manifest.Comparison{With: m.With}
+	if m.isAtEnd && m.Types != nil {
+		to.Types, to.ReplacesTypes = *m.Types, true
+	}
 	return appender.Unchanged
 }
 

@@ -229,6 +229,9 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, s
 	stream := s.stream(unit, search, open)
 	defer stream.Close()
 	o := s.options(unit, stream)
+	if o.Remember == nil {
+		o.Remember = rememberByHand
+	}
 	if closing != nil {
 		o.Closing = func(ctx context.Context, r appender.Result) []manifest.Source {
 			return closing(ctx, []Result{resultOf(r, stream, nil)})
@@ -252,6 +255,12 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, s
 		err = fmt.Errorf("%w (%s were added before, with %d messages)", err, records, result.Messages)
 	}
 	return result, err
+}
+
+// rememberByHand is the appender.Options.Remember of a program. A sync has its own, so these messages are not of a sync.
+func rememberByHand(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error) {
+	binding, err := after.Binding(ctx)
+	return manifest.Reading{IsByHand: binding != ""}, err
 }
 
 var errRunAgain = errors.New("running the input again settles it")

@@ -45,6 +45,7 @@ type SnapshotSettings struct {
 
 	MaxMemory       int64 // of the process, in bytes; 512 MiB when 0
 	AllowMassDelete bool  // more than half of the keys may be deleted
+	AllowEmpty      bool  // inputs without any row may delete all keys; it needs AllowMassDelete
 	AllowIncomplete bool  // keys are deleted although an input may be cut off
 
 	// FirstRead is the last position of the topic after it first had these inputs; null if they are new. They bring
@@ -77,6 +78,7 @@ type SnapshotSettings struct {
 type SnapshotResult struct {
 	Result
 	Deleted int64 // keys that the inputs lack
+	Rows    int64 // that the inputs have, without the rejected ones
 }
 
 // ErrDeletes says that a snapshot was not added, because its deletes look like a mistake.
@@ -105,6 +107,7 @@ func Snapshot(ctx context.Context, t *manifest.Topic, inputs []Input, settings S
 	if err != nil {
 		return s.result, t.Diagnose(ctx, err)
 	}
+	s.result.Rows = int64(s.count)
 	err = conflict.Policy{On: []error{errMoved}, MaxTries: maxComparisons}.Retry(ctx, t, func() error { return s.apply(ctx) })
 	return s.result, err
 }
@@ -366,7 +369,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 	case d.deletes == 0:
 	case d.result.Rejected > 0:
 		d.warn("%d keys that the snapshot lacks are not deleted, because they may be among its rejects", d.deletes)
-	case d.count == 0:
+	case d.count == 0 && !d.AllowEmpty:
 		return refuse("because it is empty; see whether the export has failed")
 	case d.hasBlank && !d.AllowIncomplete:
 		return refuse("and one of its files has no bytes; if that is right, add {allow-incomplete true}")

@@ -34,6 +34,9 @@ type Append struct {
 
 	Postgres *Postgres // the next turn of that cursor, or nil
 
+	// EndedErasures has erased keys whose row the database has deleted or replaced since. They get Erasure.WasDeleted.
+	EndedErasures []segments.Digest
+
 	// ReplacesTypes says that all live rows have Types after this append. Once the append is compacted, tables have
 	// exactly these columns and types, and those that later appends declare. Types must be a struct.
 	ReplacesTypes bool
@@ -106,6 +109,12 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	}
 	m.settle(e.Settles)
 	m.raise(e.Doubts)
+	if e.Reading.IsByHand && len(e.Segments) > 0 {
+		m.EditedIn = m.Version
+	}
+	if err := e.endErasures(ctx, m); err != nil {
+		return err
+	}
 	m.followSnapshots(e.Snapshots)
 	e.LostValues.applyRows(m)
 	var producers []change[Producer]

@@ -132,7 +132,7 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	if e.TombstonesExpired.Valid && e.Report.Rows.Expired+e.Report.Older.Expired > 0 {
 		m.TombstoneExpiry = TombstoneExpiry{In: m.Version, Through: e.TombstonesExpired.V}
 	}
-	m.ValuesSince = max(m.ValuesSince, e.ValuesSince)
+	m.noteExpired(e.ValuesSince, &e.Report)
 	m.noteFold()
 	m.Unfolded = m.Settings.Fold == FoldAll
 	if err := changeList(ctx, m, &m.lists.Compacted, "compacted", changes...); err != nil {

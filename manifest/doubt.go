@@ -69,6 +69,9 @@ func (e Settle) apply(_ context.Context, m *Manifest) error {
 
 // settle is the one place where doubts end.
 func (m *Manifest) settle(e Settle) {
+	if m.EditedIn <= e.Through && slices.Contains(e.Kinds, comparedEdits) {
+		m.EditedIn = 0
+	}
 	m.Doubts = slices.DeleteFunc(slices.Clone(m.Doubts), func(d Doubt) bool {
 		return d.Version <= e.Through && slices.Contains(e.Kinds, d.Kind)
 	})

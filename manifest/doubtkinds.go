@@ -36,6 +36,8 @@ const (
 	DoubtOtherColumns   DoubtKind = "other_columns"     // a file seems to be of another table
 	DoubtWrongTable     DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
 	DoubtWrongRows      DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
+	DoubtLostUpdate     DoubtKind = "lost_update"       // an update of MongoDB had no document, and its key has had no later message
+	DoubtEmptiedFolder  DoubtKind = "emptied_folder"    // all files of AWS DMS were removed at once, as after a TRUNCATE
 )
 
 // doubtRule is all that the program knows of a kind of doubt.
@@ -138,6 +140,16 @@ var doubtRules = []doubtRule{
 
 	{DoubtWrongRows, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), by(repairs.Audit)}, resync,
 		runRepair + "; if sync reads Postgres directly, its next cycle does that"},
+
+	// It usually ends with the delete of the document; see package internal/appender.
+	{DoubtLostUpdate, ofRows, []settles{by(repairs.Resync), by(repairs.ConnectorSnapshot)}, nil,
+		"if the document was deleted, its delete ends the doubt. Otherwise set capture.mode=change_streams_update_full for the connector, " +
+			"and take a new blocking snapshot"},
+
+	// Only a person knows who has removed the files. A history cannot get the deletes at their time, but the repair adds them.
+	{DoubtEmptiedFolder, ofRows, []settles{by(repairs.Resync), by(repairs.Export)}, nil,
+		"if the table was truncated, run `compact repair TOPIC --missing delete`; if you remove imported files yourself, run " +
+			"`compact acknowledge TOPIC emptied_folder`, which holds until the next full load"},
 }
 
 // chooses returns the job that "compact repair" tries for a doubt of a version, or 0 if a person must act first.
@@ -231,14 +243,17 @@ func (d Doubt) isRepairedBy(r repairs.Report, m *Manifest) bool {
 	return slices.ContainsFunc(d.Kind.rule().repairedBy, func(settles settles) bool { return settles(r, m, d) })
 }
 
-// SettledBy returns the edit that removes the doubts of this version that a job has repaired. Its Kinds are empty if there
-// are none. It is for the jobs of this module.
+// SettledBy returns the edit that removes the doubts of this version that a job has repaired, and clears EditedIn. Its Kinds are
+// empty if there is nothing to do. It is for the jobs of this module.
 func (m *Manifest) SettledBy(r repairs.Report) Settle {
 	settle := Settle{Through: m.Version}
 	for _, d := range m.Doubts {
 		if d.isRepairedBy(r, m) {
 			settle.Kinds = append(settle.Kinds, d.Kind)
 		}
+	}
+	if m.EditedIn != 0 && endsEdits(r) {
+		settle.Kinds = append(settle.Kinds, comparedEdits)
 	}
 	return settle
 }

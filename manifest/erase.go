@@ -28,7 +28,8 @@ type Erasure struct {
 	// In is the version that the erasure has made. It is 0 if release 0.3.0 or an earlier one has made it.
 	In Version `json:"in,string,omitempty"`
 
-	// WasDeleted says that the last erased message was a delete from Postgres. So any row that the database has later is a new one.
+	// WasDeleted says that Postgres no longer has the erased row, however a cycle has found that out, before or after the erasure.
+	// So any row that the database has later with this key is a new one.
 	WasDeleted bool `json:"deleted,omitempty"`
 
 	// LeavesOtherKeys says that the same row may still be stored under another key.
@@ -63,6 +64,25 @@ func (m *Manifest) Erasures(ctx context.Context) iter.Seq2[Erasure, error] {
 			}
 		}
 	}
+}
+
+// endErasures applies Append.EndedErasures. CopiedFrom must be set, because a later erasure may be of a later row.
+func (e Append) endErasures(ctx context.Context, m *Manifest) error {
+	var changes []change[Erasure]
+	for _, digest := range slices.Compact(slices.SortedFunc(slices.Values(e.EndedErasures), segments.Digest.Compare)) {
+		erasure, isErased, err := m.Erasure(ctx, digest)
+		if err != nil {
+			return err
+		}
+		if isErased && !erasure.WasDeleted {
+			erasure.WasDeleted = true
+			changes = append(changes, put(erasure))
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return changeList(ctx, m, &m.lists.Erasures, "erasures", changes...)
 }
 
 // Erase replaces the segments that have some keys by segments without them, and expires all earlier

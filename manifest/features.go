@@ -44,6 +44,8 @@ var features = []feature{
 	valueMapping,
 	dropColumns,
 	cellRules,
+	schemaRules,
+	movedColumns,
 	keySpelling,
 	rekeying,
 	mergedPartitions,

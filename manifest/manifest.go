@@ -76,6 +76,9 @@ type Manifest struct {
 	// the last messages of keys that are older.
 	ValuesSince segments.Millis `json:"values_since,omitempty"`
 
+	// Expiry is optional; see ExpiredRows.
+	Expiry Expiry `json:"expiry,omitzero"`
+
 	// TombstoneExpiry is set by a compaction in which something has expired.
 	TombstoneExpiry TombstoneExpiry `json:"tombstone_expiry,omitzero"`
 
@@ -123,6 +126,10 @@ type Manifest struct {
 
 	// ErasedIn is the last version that an Erase has made, or 0.
 	ErasedIn Version `json:"erased_in,string,omitempty"`
+
+	// EditedIn is the last version in which a person has changed the rows of a topic that a sync fills, or 0 if all rows were compared with
+	// the source since. It is optional: releases up to 0.5.0 neither set nor clear it.
+	EditedIn Version `json:"edited_in,string,omitempty"`
 
 	// ResyncedAs lists the folds and orders under which resyncs have added differences.
 	ResyncedAs []string `json:"resynced_as,omitempty"`

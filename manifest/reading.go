@@ -14,6 +14,9 @@ type Reading struct {
 	// IsOutOfOrder says that the rows come from a late file, which is harmless only as long as the topic orders by event time.
 	IsOutOfOrder bool
 
+	// IsByHand says that a sync fills the topic, and that these rows are not of that sync; see Manifest.EditedIn.
+	IsByHand bool
+
 	// HasDeleteRule says that some rows delete their key. A program that does not know it would add them as values.
 	HasDeleteRule bool
 
@@ -22,6 +25,14 @@ type Reading struct {
 
 	// HasDrop says that columns are dropped. A program that does not know it would store them.
 	HasDrop bool
+
+	// HasSchemaRules says that values keep the branches of unions, or follow a JSON Schema, or the aliases and defaults of Avro. A program that
+	// does not know it would store other values.
+	HasSchemaRules bool
+
+	// HasMovedColumns says that a column was added in the middle of files without a header. A program that does not know it would shift
+	// the cells of the older files in a resync.
+	HasMovedColumns bool
 
 	// HasCellRules says that cells of CSV are null by their text, or have a decimal mark. A program that does not know it
 	// would store other values.
@@ -46,6 +57,10 @@ var valueMapping = feature{name: "value_mapping", need: byWriters}
 var dropColumns = feature{name: "drop_columns", need: byWriters}
 
 var cellRules = feature{name: "csv_cells", need: byWriters}
+
+var schemaRules = feature{name: "schema_rules", need: byWriters}
+
+var movedColumns = feature{name: "moved_columns", need: byWriters}
 
 var timeUnit = feature{name: "time_unit", need: byWriters}
 
@@ -83,6 +98,8 @@ func (r Reading) changes(m *Manifest) (all []change[Source]) {
 	m.required.set(valueMapping, r.HasMapping)
 	m.required.set(dropColumns, r.HasDrop)
 	m.required.set(cellRules, r.HasCellRules)
+	m.required.set(schemaRules, r.HasSchemaRules)
+	m.required.set(movedColumns, r.HasMovedColumns)
 	m.required.set(timeUnit, r.HasTimeUnit)
 	m.required.set(rekeying, r.IsRekeying)
 	if r.HasChangedKeys {

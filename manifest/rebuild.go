@@ -51,6 +51,7 @@ func (e Rebuild) apply(ctx context.Context, m *Manifest) error {
 	}
 	m.Report = &Report{Rows: e.Rows, Older: OlderAccount{Superseded: m.CompactedTotals().Live}}
 	m.RebuiltIn = m.Version
+	m.noteExpired(m.ValuesSince, m.Report)
 	m.CompactedAt = m.Time
 	m.noteFold()
 	m.Unfolded = m.Settings.Fold == FoldAll

@@ -39,7 +39,7 @@ func (r *Reader) PeekBatch(kind opaque.Value[record.SumKind]) opaque.Value[*reco
 
 func (r *Reader) peekBatch(kind record.SumKind) *record.ColumnBatch {
 	b := r.batches
-	if b == nil || !b.rows.hasMessages || r.in.interrupted() != nil {
+	if b == nil || !b.rows.hasMessages || b.rows.changes.needsRows() || r.in.interrupted() != nil {
 		return nil
 	}
 	if b.made == nil {

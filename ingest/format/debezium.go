@@ -62,7 +62,7 @@ const (
 	noChange    changeKind = iota // the event is about no row, as a heartbeat is
 	rowChange                     // the message writes or deletes a row
 	truncation                    // the table was emptied
-	noDocument                    // an update of MongoDB lacks its document; see vanished
+	noDocument                    // an update of MongoDB lacks its document; see package internal/appender, stale.go
 	keylessNull                   // an unwrapped null without a key, which is harmless only if rows mark their deletes
 )
 

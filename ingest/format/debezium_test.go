@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 )
 
 // changesOf returns the messages of events as key=value, and the warnings after them.
@@ -31,13 +32,17 @@ func changesOf(s Settings, lines ...string) (string, error) {
 	return strings.Join(found, " "), err
 }
 
-func TestAnUpdateOfMongoDBWithoutItsDocumentWaitsForTheDelete(t *testing.T) {
+func TestAnUpdateOfMongoDBWithoutItsDocumentNamesItsKeyAsStale(t *testing.T) {
 	const update = `{"key":1,"value":{"op":"u","after":null,"source":{"connector":"mongodb"}}}`
-	if got, err := changesOf(Settings{}, update, `{"key":1,"value":{"op":"d"}}`); got != "1=" || err != nil {
-		t.Errorf("with the delete: %s, %v", got, err)
+	r, err := Open(strings.NewReader(update+"\n"), Settings{Name: Debezium})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got, err := changesOf(Settings{}, update); !strings.Contains(got, "capture.mode") || err != nil {
-		t.Errorf("without it: %s, %v", got, err)
+	defer r.Close()
+	var rec Record
+	err = r.Next(&rec)
+	if stale := fmt.Sprintf("%s", record.NotesOf(&rec).StaleKeys); stale != "[1]" || len(rec.Messages) > 0 || err != nil {
+		t.Errorf("got the stale keys %s and the messages %v, %v", stale, rec.Messages, err)
 	}
 }
 

@@ -71,6 +71,9 @@ func (f *decoding) accept(rec *Record, p *pending) bool {
 	f.message[0] = d.message
 	*rec = p.Record
 	rec.Messages, rec.Types, rec.IsRevised, record.NotesOf(rec).HasTypedKeys = f.message[:], d.types, d.isRevised, d.hasTypedKey
+	if f.schemas != nil {
+		f.schemas.noteMeaning(rec)
+	}
 	return f.events == nil || f.events.accept(rec, &d.change)
 }
 
@@ -100,9 +103,4 @@ func (f *decoding) decodeInTurn(rec *Record) error {
 	return f.events.decode(rec)
 }
 
-func (f *decoding) close(warn func(string)) {
-	f.ahead.close()
-	if f.events != nil {
-		f.events.vanished.warn(warn)
-	}
-}
+func (f *decoding) close() { f.ahead.close() }

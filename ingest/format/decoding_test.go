@@ -178,9 +178,7 @@ func oracleOf(f *decoding, s Settings) format {
 	if !s.HasEvents() {
 		return in
 	}
-	o := newOracle(in, &s)
-	o.vanished = f.events.vanished // of which Close warns
-	return o
+	return newOracle(in, &s)
 }
 
 // plainDecoding splits lines and decodes schemas.

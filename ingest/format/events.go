@@ -3,9 +3,11 @@ package format
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -13,14 +15,14 @@ import (
 // events turns the changes of an input into the messages of its records, in order. It keeps all that depends on
 // earlier events. A record keeps its place, and has no messages if its event is about no row.
 type events struct {
-	unit    Unit
-	decoder *eventDecoder  // for records that no worker has decoded
-	connect schema.Connect // gives all records with the same schema the same Record.Types
+	unit     Unit
+	findings *mapping.Findings
+	decoder  *eventDecoder  // for records that no worker has decoded
+	connect  schema.Connect // gives all records with the same schema the same Record.Types
 
 	table        table // of the first event
 	isShared     bool  // other events are of another table
 	marksDeletes bool  // unwrapped rows say whether they were deleted
-	vanished     vanished
 	named        table // whose Record.Table is name
 	name         string
 
@@ -32,11 +34,12 @@ type events struct {
 	messages  []segments.Message
 	unsent    []string // columns that the last message lacks
 	omissions []Omission
+	staleKeys [][]byte
 	hasNull   bool
 }
 
 func newEvents(s *Settings) *events {
-	return &events{unit: s.Unit(), decoder: newEventDecoder(s), vanished: make(vanished)}
+	return &events{unit: s.Unit(), findings: s.Findings, decoder: newEventDecoder(s)}
 }
 
 // decode replaces the events of a record by their messages. A bad record keeps its events.
@@ -70,7 +73,7 @@ func (f *events) accept(rec *Record, c *change) bool {
 }
 
 func (f *events) begin() {
-	f.messages, f.unsent, f.omissions = f.messages[:0], nil, nil
+	f.messages, f.unsent, f.omissions, f.staleKeys = f.messages[:0], nil, nil, nil
 	f.hasNull = false
 }
 
@@ -87,14 +90,17 @@ func (f *events) apply(rec *Record, c *change) error {
 		rec.Order = c.order
 		rec.Table, rec.IsUpdate = f.nameOf(c.table), c.isUpdate
 		rec.Columns, rec.ChangedAt = c.columns, c.changedAt
-		rec.ColumnsOf = rec.Table
+		rec.ColumnsOf, record.NotesOf(rec).Server = rec.Table, c.table.Server
 		f.see(c.table)
 	}
 	if c.addedTable != nil {
 		rec.Columns, rec.ChangedAt = FixedColumns, c.changedAt
 		rec.ColumnsOf = f.addedName(c.addedTable)
 	}
-	f.marksDeletes = f.marksDeletes || c.marksDeletes
+	if c.marksDeletes && !f.marksDeletes {
+		f.marksDeletes = true
+		mapping.AddFact(f.findings, mapping.MarksDeletes)
+	}
 	if c.oldKey != nil {
 		deleted := c.message
 		deleted.Key, deleted.Value = c.oldKey, nil
@@ -111,9 +117,11 @@ func (f *events) apply(rec *Record, c *change) error {
 		f.truncate(rec, *c.table)
 		f.add(&c.message)
 	case noDocument:
-		return f.vanished.add(c.message.Key)
+		f.staleKeys = append(f.staleKeys, bytes.Clone(c.message.Key))
 	case keylessNull:
-		if !f.marksDeletes {
+		// A checksum must not depend on what other inputs have shown, so it has the null as this input alone would have it.
+		rec.WasBad = rec.WasBad || !f.marksDeletes
+		if !mapping.HasFact(f.findings, mapping.MarksDeletes) {
 			return errors.New("a null without a key: nothing says which row was deleted; " +
 				"set delete.tombstone.handling.mode=rewrite for the transform")
 		}
@@ -159,9 +167,7 @@ func (f *events) noteOmission(rec *Record, c *change) {
 
 func (f *events) add(m *segments.Message) {
 	f.messages, f.unsent = append(f.messages, *m), nil
-	if len(f.vanished) > 0 {
-		delete(f.vanished, string(m.Key))
-	}
+	f.staleKeys = slices.DeleteFunc(f.staleKeys, func(key []byte) bool { return bytes.Equal(key, m.Key) })
 }
 
 // end gives a record the messages that were added.
@@ -171,7 +177,7 @@ func (f *events) end(rec *Record) {
 		makeBatch(f.messages)
 	}
 	rec.Messages, rec.Unsent, rec.Omissions = f.messages, f.unsent, f.omissions
-	rec.HasBareNull = f.hasNull
+	rec.HasBareNull, record.NotesOf(rec).StaleKeys = f.hasNull, f.staleKeys
 	record.NotesOf(rec).HasTypedKeys = !f.decoder.keysAsWritten
 	if !f.decoder.isUnwrapped {
 		rec.Types = rowType(rec.Types)

@@ -103,6 +103,10 @@ type Settings struct {
 	// messages get no event time, so every change wins over them.
 	IsFullLoad bool
 
+	// IsChangeFile says that the input is a file of changes from AWS DMS. A row with the operation D that meets no condition of
+	// DeleteWhen is then Unsure, and a row whose key differs from its before image in the columns BI_NAME also deletes that key.
+	IsChangeFile bool
+
 	// IsReplay says that the topic has had these changes before, so their event times may go back.
 	IsReplay bool
 
@@ -358,7 +362,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	decodes := s.HasEvents() || s.Schemas != nil
 	if decodes {
 		decoded := newDecoding(r.format, in, s)
-		r.onClose(func() { decoded.close(s.Warn) })
+		r.onClose(decoded.close)
 		r.format = decoded
 	}
 	if (decodes || namesSchemas) && (s.HasEvents() || s.Key == "") { // else the keys of the messages are replaced
@@ -400,6 +404,9 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 func (r *Reader) addLastLayers(s *Settings) {
 	if s.NeedsKeys && s.Key == "" {
 		r.format = needingKeys{r.format}
+	}
+	if s.Schemas == nil && s.Unit() == Offsets && !s.HasEvents() { // as events, they are bad records
+		r.format = &framedValues{format: r.format, warn: s.Warn}
 	}
 	r.format = &interruptible{format: r.format, in: r.in, timing: s.timing()}
 }

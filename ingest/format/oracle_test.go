@@ -35,9 +35,8 @@ type oracle struct {
 	keysAsWritten bool
 	emptyDeletes  bool
 
-	table    table // of the first event
-	isShared bool  // other events are of another table
-	vanished vanished
+	table    table       // of the first event
+	isShared bool        // other events are of another table
 	written  oracleEvent // the event before its values were made plain, if keys are taken from that
 	messages []segments.Message
 	lacks    []string // columns of the last of them that were not sent
@@ -47,7 +46,7 @@ func newOracle(in format, s *Settings) *oracle {
 	keys, _ := mapping.ParseKey(s.Key) // settings are valid
 	f := &oracle{
 		format: in, unit: s.Unit(), keys: keys, isUnwrapped: s.Unwrapped, unsent: sampled(unsentFor(s.Unavailable)), mayLack: s.Partial,
-		keysAsWritten: s.KeysAsWritten, emptyDeletes: s.EmptyDeletes, vanished: make(vanished), keyMaker: mapping.NewKeyMaker(keys, !s.NoNullKeys),
+		keysAsWritten: s.KeysAsWritten, emptyDeletes: s.EmptyDeletes, keyMaker: mapping.NewKeyMaker(keys, !s.NoNullKeys),
 	}
 	f.schema.Keep = func(value jsontext.Value) bool { return f.unsent.isIn(compact(value.Clone())) }
 	return f
@@ -158,7 +157,7 @@ func (f *oracle) message(rec *Record, m segments.Message) (err error) {
 	switch event.Op {
 	case "c", "r", "u":
 		if isNull(event.After) && event.Op == "u" && m.Key != nil && isNull(event.Patch) && (!isNull(event.Update) || string(event.Source.Connector) == `"mongodb"`) {
-			return f.vanished.add(m.Key)
+			return nil
 		}
 		if isNull(event.After) {
 			return fmt.Errorf(`op %s without a row in "after": nothing says what the row is now`, event.Op)
@@ -264,7 +263,6 @@ func (f *oracle) unwrapped(m segments.Message, value jsontext.Value) error {
 func (f *oracle) add(m segments.Message, key, value []byte) {
 	m.Key, m.Value = key, value
 	f.messages, f.lacks = append(f.messages, m), nil
-	delete(f.vanished, string(key))
 }
 
 // oracleTimes gives a message the times of its event. A publish time that the record has stays.
@@ -389,7 +387,8 @@ func (f *oracle) truncate(rec *Record, m segments.Message, t table) {
 		case strings.HasPrefix(topic, t.Server+"."):
 			return false, nil
 		}
-		return false, fmt.Errorf("op t empties table %q, but other tables share the topic, and key %s does not say whose it is", t.Name, quote(key))
+		return false, fmt.Errorf("op t empties table %q, but other tables share the topic, and key %s does not say whose it is; "+
+			"give each table its own topic, or add --one-table if the table was only renamed or moved", t.Name, quote(key))
 	}
 	f.add(m, nil, nil)
 }

@@ -2,7 +2,6 @@ package format
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json/jsontext"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -28,7 +27,6 @@ type emptyPayloads struct {
 	hasRows, hasOthers bool // among the values so far: JSON objects, and anything else
 	hasRecalled        bool // the values of earlier inputs count, too
 	hasStoredEmpty     bool // the topic has an empty value from an earlier input
-	hasTrustedEmpty    bool // this input has stored one without a doubt, because the other values are no rows
 	hasWarned          bool
 }
 
@@ -41,11 +39,10 @@ func (f *emptyPayloads) Next(rec *Record) error {
 		m := &rec.Messages[i]
 		switch {
 		case !isEmpty(m.Value):
+			hadRows := f.hasRows
 			f.see(m.Value)
-			if f.hasRows && f.hasTrustedEmpty {
-				f.hasTrustedEmpty = false
-				rec.Unsure = cmp.Or(rec.Unsure, "an empty payload was stored as a value, but it may be a delete, because JSON objects have followed it; "+
-					"if it is one, set empty_is_tombstone=true")
+			if f.hasRows && !hadRows {
+				f.doubtTrusted()
 			}
 		case s.HasEvents() || s.mapsValues():
 			if m.Key != nil {
@@ -83,10 +80,20 @@ func (f *emptyPayloads) judge(rec *Record, m *segments.Message) error {
 	case hasTable && !mayBeValue: // the topic begins with a delete, or it is a set of keys
 		rec.Unsure = "an empty payload was stored as a value, because the topic has no other values yet, but Pulsar's compaction takes it for a delete; " +
 			"if it is one, set empty_is_tombstone=true"
-	default:
-		f.hasTrustedEmpty = hasTable
+	case hasTable:
+		mapping.AddFact(s.Findings, mapping.TrustedEmpty)
 	}
 	return nil
+}
+
+// doubtTrusted is called for the first JSON object of an input. It raises a doubt once for a topic whose earlier values were trusted.
+func (f *emptyPayloads) doubtTrusted() {
+	facts := f.settings.Findings
+	if mapping.HasFact(facts, mapping.TrustedEmpty) && !mapping.HasFact(facts, mapping.DoubtedEmpty) {
+		f.settings.doubtInput("an empty payload was stored as a value, but it may be a delete, because JSON objects have followed it; " +
+			"if it is one, set empty_is_tombstone=true")
+		mapping.AddFact(facts, mapping.DoubtedEmpty)
+	}
 }
 
 func (f *emptyPayloads) see(value []byte) {

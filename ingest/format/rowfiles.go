@@ -240,6 +240,7 @@ func decode(in *bufio.Reader, s *Settings, warn func(string)) (io.Reader, error)
 // csv returns what the settings say of a CSV file.
 func (s *Settings) csv() rows.CSV {
 	c := rows.CSV{Delimiter: s.delimiter(), HeaderLine: s.HeaderLine, Columns: s.Columns, NullText: s.NullText, MayBeNarrow: s.MayBeNarrow, Warn: s.Warn}
+	c.EarlierColumns = mapping.EarlierColumns(s.Findings)
 	if !s.hasPaths() {
 		c.Wanted = []string{"value"}
 		return c

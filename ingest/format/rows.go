@@ -28,7 +28,8 @@ type keyedRows struct {
 	rules   mapping.Rules
 	row     *declared.Type // as the file declares it; can be nil
 	markers mapping.MarkerCheck
-	twins   *twins // can be nil
+	twins   *twins      // can be nil
+	changes *changeFile // can be nil
 	speller *keyspell.Speller
 	key     keyspell.Key // what all keys have in common
 	hasKeys bool         // one was read
@@ -45,7 +46,7 @@ func (s *Settings) rules() (r mapping.Rules) {
 	r.Value, _ = mapping.ParsePath(cmp.Or(s.Value, "."))
 	r.DeleteWhen, _ = mapping.ParseConditions(s.DeleteWhen)
 	r.HasCells, r.NullText = s.Name == CSV, s.NullText
-	r.TimeFormat = s.TimeFormat
+	r.TimeFormat, r.IsFullLoad = s.TimeFormat, s.IsFullLoad
 	if s.Findings != nil {
 		r.Unit = &s.Findings.Unit
 	}
@@ -75,6 +76,7 @@ func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Spel
 	if len(rules.Key) == 1 {
 		f.key.Column = rules.Key[0][len(rules.Key[0])-1]
 	}
+	f.changes = newChangeFile(f)
 	return f
 }
 
@@ -200,6 +202,9 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 		f.former[0] = *m
 		f.former[0].Key, f.former[0].Value, f.former[0].EventTime = former.Key, former.Value, former.EventTime
 		rec.Former = f.former[:]
+	}
+	if f.changes.needsRows() && !r.HasMore && !continuesLine {
+		f.changes.apply(rec, r.JSON)
 	}
 	return r.HasMore, nil
 }

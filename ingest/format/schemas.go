@@ -8,7 +8,11 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -20,6 +24,9 @@ type schemas struct {
 	keyOf    func(jsontext.Value) ([]byte, error) // makes a key of its JSON
 	messages []segments.Message
 
+	findings *mapping.Findings
+	meanings map[*declared.Type]*evolution.Schema // that were asked for
+
 	emptyDeletes bool
 	isPulsar     bool // see emptyPayloads
 }
@@ -27,13 +34,14 @@ type schemas struct {
 func newSchemas(s *Settings) *schemas {
 	style := schema.Style{
 		BytesByContent: s.BytesByContent, IsMerged: s.Partial, IsUnsent: unsentFor(s.Unavailable).isIn, MaxBytes: s.MaxLineBytes,
+		IsFormer:    mapping.HasFormerSchemas(s.Findings),
 		UnsetIsNull: s.HasEvents(), // other producers leave out what has not changed
 	}
 	if rules := s.rules(); len(rules.DeleteWhen) > 0 {
 		style.DefaultIsNull = rules.TestsForNull
 	}
 	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, isPulsar: s.isPulsar(), reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
-	f.keyOf = f.json.key
+	f.keyOf, f.findings, f.meanings = f.json.key, s.Findings, make(map[*declared.Type]*evolution.Schema)
 	return f
 }
 
@@ -106,7 +114,26 @@ func (f *schemas) decodeValue(rec *Record, m *segments.Message, header []byte) e
 		m.Value, rec.Types = value.JSON, value.Types
 	}
 	rec.IsRevised = rec.IsRevised || value.IsRevised
+	f.noteMeaning(rec)
 	return err
+}
+
+// noteMeaning takes a record whose value was decoded.
+func (f *schemas) noteMeaning(rec *Record) {
+	if f.reader.Style.IsFormer {
+		return
+	}
+	meaning, isKnown := f.meanings[rec.Types]
+	if !isKnown {
+		wrapped, isReshaped := f.reader.Decoder.Meaning(rec.Types)
+		meaning = opaque.Unwrap(wrapped)
+		f.meanings[rec.Types] = meaning
+		mapping.AddFact(f.findings, mapping.CurrentSchemas)
+		if isReshaped {
+			mapping.AddFact(f.findings, mapping.Reshaped)
+		}
+	}
+	record.NotesOf(rec).Schema = meaning
 }
 
 // deleteIfEmpty makes a delete of a message with a key and an empty value, and reports whether it is such a message.

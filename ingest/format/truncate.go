@@ -3,10 +3,12 @@ package format
 import (
 	"cmp"
 	"encoding/json/v2"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
 // table names the table of an event. What a database does not have is empty.
@@ -47,12 +49,18 @@ func (f *events) addedName(quoted []byte) string {
 	return f.name
 }
 
-// truncate makes rec delete the keys of a table, which was emptied: all keys, unless tables
-// share the topic. Then the transforms of Debezium that route them there have added to each key
-// the name of the topic that its table would have.
+// truncate makes rec delete the keys of a table, which was emptied. Only the events of this input tell here whether other tables share
+// the topic. An import asks again, with all tables that its topic has had.
 func (f *events) truncate(rec *Record, t table) {
-	topics, isShared := t.topics(), f.isShared
-	rec.Truncates = func(key []byte) (bool, error) {
+	record.NotesOf(rec).TruncatesIn = t.truncatesIn
+	rec.Truncates = t.truncatesIn(f.isShared)
+}
+
+// truncatesIn returns which keys a TRUNCATE of the table deletes: all, unless another table shares the topic. Then the transforms of
+// Debezium that route them there have usually added to each key the name of the topic that its table would have.
+func (t table) truncatesIn(isShared bool) func(key []byte) (bool, error) {
+	topics := t.topics()
+	return func(key []byte) (bool, error) {
 		topic := topicIn(key)
 		switch {
 		case topic == "" && !isShared, slices.Contains(topics, topic):
@@ -60,7 +68,8 @@ func (f *events) truncate(rec *Record, t table) {
 		case strings.HasPrefix(topic, t.Server+"."):
 			return false, nil
 		}
-		return false, fmt.Errorf("op t empties table %q, but other tables share the topic, and key %s does not say whose it is", t.Name, quote(key))
+		return false, option.Errorf("op t empties table %q, but other tables share the topic, and key %s does not say whose it is; "+
+			"give each table its own topic, or add {one-table true} if the table was only renamed or moved", t.Name, quote(key))
 	}
 }
 

@@ -69,7 +69,7 @@ func (r *Reader) Select(data []byte, s *Selection) (Decoded, bool) {
 	r.value = newWriter(r.Style, r.value.out)
 	in := avroReader{writer: &r.value, data: data}
 	in.selected(avro.root, plan, s.Values)
-	return Decoded{Types: &avro.types, IsRevised: in.isRevised}, plan != nil && len(in.data) == 0 && in.fits(0)
+	return Decoded{Types: avro.typesIn(r.Style), IsRevised: in.isRevised}, plan != nil && len(in.data) == 0 && in.fits(0)
 }
 
 // plan returns what becomes of the fields of a type at a path, or nil if a path goes through what is no record.

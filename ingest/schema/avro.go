@@ -22,6 +22,9 @@ type avroDecoder struct {
 	root  *avroType
 	types declared.Type
 
+	formerTypes declared.Type // see Style.IsFormer
+	hasTags     bool          // so these are other types
+
 	isRegistered bool
 }
 
@@ -30,10 +33,17 @@ func (d *avroDecoder) decode(w *writer, data []byte, _ []int) *declared.Type {
 	// For the schema "bytes", Confluent's serializers write the bytes without their length.
 	if size, n := binary.Varint(data); d.isRegistered && d.root.kind == "bytes" && (n <= 0 || size != int64(len(data)-n)) {
 		r.annotated(d.root, data)
-		return &d.types
+		return d.typesIn(w.Style)
 	}
 	if r.value(d.root); len(r.data) > 0 {
 		w.fail("%d bytes are left", len(r.data))
+	}
+	return d.typesIn(w.Style)
+}
+
+func (d *avroDecoder) typesIn(s Style) *declared.Type {
+	if s.IsFormer {
+		return &d.formerTypes
 	}
 	return &d.types
 }
@@ -130,7 +140,7 @@ func (r *avroReader) value(t *avroType) {
 		}
 	case "union":
 		if i, ok := r.index(len(t.branches)); ok {
-			r.value(t.branches[i])
+			r.branch(t, i)
 		}
 	case "array":
 		r.open('[')
@@ -144,6 +154,28 @@ func (r *avroReader) value(t *avroType) {
 	default:
 		r.record(t)
 	}
+}
+
+// branch writes the value of a union. If that has tags, it is an object with one of them.
+func (r *avroReader) branch(t *avroType, chosen int) {
+	if t.tags == nil || r.IsFormer || t.branches[chosen].kind == "null" {
+		r.value(t.branches[chosen])
+		return
+	}
+	replacesOthers := r.IsMerged && r.depth == 0
+	r.open('{')
+	for i, branch := range t.branches {
+		if i != chosen && (!replacesOthers || branch.kind == "null") {
+			continue
+		}
+		m := member{jsonvalue.AppendText(nil, t.tags[i]), branch.isBytes()}
+		if i == chosen {
+			r.write(m, func() { r.value(branch) })
+		} else {
+			r.write(m, r.null)
+		}
+	}
+	r.close('}')
 }
 
 func (r *avroReader) number(t *avroType, n int64) {

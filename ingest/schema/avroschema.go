@@ -3,7 +3,10 @@ package schema
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +21,8 @@ import (
 // avroType is a type of Avro, ready to decode. It can be a part of itself.
 type avroType struct {
 	kind    string // as the specification names it
+	name    string // of a record, an enum or a fixed type, with its namespace
+	aliases []string
 	logical string // decimal, big-decimal, uuid, duration, or the name of Kafka Connect for the type
 	time    numericTime
 
@@ -26,6 +31,7 @@ type avroType struct {
 	fields   []avroField
 	inner    *avroType   // of an array or a map
 	branches []*avroType // of a union
+	tags     []string    // the members that stand for them, if the values alone do not tell them apart
 	symbols  []string
 }
 
@@ -33,6 +39,9 @@ type avroField struct {
 	member
 	name string
 	typ  *avroType
+
+	aliases  []string
+	fallback any // its default, as encoding/json reads it with json.Number
 }
 
 // avroTimes are the logical types that are times, each after the type that it needs.
@@ -61,7 +70,12 @@ func newAvro(t Text) (*avroDecoder, error) {
 			return nil, fmt.Errorf("%s: %w", cmp.Or(s.Name, "Avro"), err)
 		}
 	}
-	return &avroDecoder{root: root, types: root.declare(newDeclaring())}, nil
+	d := &avroDecoder{root: root, types: root.declare(newDeclaring())}
+	former := newDeclaring()
+	former.isFormer = true
+	d.formerTypes = root.declare(former)
+	d.hasTags = !reflect.DeepEqual(d.types, d.formerTypes)
+	return d, nil
 }
 
 // unchecked begins the names of the attributes that withoutChecks hides from the parser.
@@ -78,6 +92,12 @@ func withoutChecks(text string) string {
 				strip(element)
 			}
 		case map[string]any:
+			for _, name := range []string{"default", "aliases"} {
+				if v[name] != nil {
+					text, _ := json.Marshal(v[name]) // it was JSON
+					v[unchecked+name] = string(text)
+				}
+			}
 			for _, name := range []string{"default", "aliases", "order", "doc"} {
 				delete(v, name)
 			}
@@ -93,12 +113,29 @@ func withoutChecks(text string) string {
 		}
 	}
 	var schema any
-	if json.Unmarshal([]byte(text), &schema) != nil {
+	if decodeExactly(text, &schema) != nil {
 		return text // the parser says what is wrong
 	}
 	strip(schema)
 	stripped, _ := json.Marshal(schema) // it was JSON
 	return string(stripped)
+}
+
+// decodeExactly decodes JSON with all digits of its numbers.
+func decodeExactly(text string, into any) error {
+	if !json.Valid([]byte(text)) {
+		return errors.New("it is no JSON")
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	return d.Decode(into)
+}
+
+// hidden decodes an attribute that withoutChecks has hidden. One that is absent or wrong leaves into as it is.
+func hidden(attributes map[string]any, name string, into any) {
+	if text, ok := attributes[unchecked+name].(string); ok {
+		_ = decodeExactly(text, into)
+	}
 }
 
 // avroNames are the records, enums and fixed types of a schema, by their full names.
@@ -112,6 +149,8 @@ func (named avroNames) compile(n *avro.SchemaNode, namespace string) (_ *avroTyp
 			name = n.Namespace + "." + name
 		}
 		named[name], namespace = t, name[:max(0, strings.LastIndexByte(name, '.'))]
+		t.name = name
+		hidden(n.Props, "aliases", &t.aliases)
 	case "array":
 		t.inner, err = named.compile(n.Items, namespace)
 	case "map":
@@ -132,6 +171,7 @@ func (named avroNames) compile(n *avro.SchemaNode, namespace string) (_ *avroTyp
 		return nil, err
 	}
 	t.annotate(n.Props)
+	t.tags = tagsOf(t.branches)
 	if len(n.Fields) > limits.Columns {
 		return nil, limits.ErrColumns
 	}
@@ -145,13 +185,40 @@ func (named avroNames) compile(n *avro.SchemaNode, namespace string) (_ *avroTyp
 			return nil, err
 		}
 		m := member{jsonvalue.AppendText(nil, f.Name), typ.isBytes() && !isTaken[f.Name+jsonvalue.BinarySuffix]}
-		t.fields = append(t.fields, avroField{m, f.Name, typ})
+		field := avroField{member: m, name: f.Name, typ: typ}
+		hidden(f.Props, "aliases", &field.aliases)
+		hidden(f.Props, "default", &field.fallback)
+		t.fields = append(t.fields, field)
 	}
 	if name == variableDecimal && len(t.fields) == 2 && t.fields[0].typ.kind == "int" && t.fields[1].typ.kind == "bytes" {
 		t.logical = variableDecimal
 	}
 	return t, nil
 }
+
+// tagsOf returns the names of the branches of a union with several named types, and nil for any other. Two records can have the same
+// fields, and two enums the same symbols. A name has its namespace only if it needs that.
+func tagsOf(branches []*avroType) (tags []string) {
+	named, count := 0, make(map[string]int)
+	for _, b := range branches {
+		if b.name != "" {
+			named++
+		}
+		tags = append(tags, cmp.Or(shortName(b.name), b.kind))
+		count[tags[len(tags)-1]]++
+	}
+	if named < 2 {
+		return nil
+	}
+	for i, b := range branches {
+		if count[tags[i]] > 1 {
+			tags[i] = cmp.Or(b.name, b.kind)
+		}
+	}
+	return tags
+}
+
+func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // annotate gives a type the logical type of its attributes, if that fits it.
 func (t *avroType) annotate(attributes map[string]any) {
@@ -210,6 +277,12 @@ func (t *avroType) declare(d *declaring) declared.Type {
 		return decimalOf(t.precision, t.scale)
 	case t.logical == "big-decimal", t.logical == variableDecimal:
 		return anyDecimal
+	case t.tags != nil && !d.isFormer:
+		tagged := d.structOf(t, len(t.tags), func(i int) (string, declared.Type) { return t.tags[i], t.branches[i].declare(d) })
+		if at := slices.IndexFunc(t.branches, func(b *avroType) bool { return b.kind == "null" }); at >= 0 && tagged.Fields != nil {
+			tagged.Fields = slices.Delete(tagged.Fields, at, at+1)
+		}
+		return tagged
 	case t.kind == "array":
 		return listOf(t.inner.declare(d))
 	case t.kind == "map":

@@ -58,7 +58,7 @@ var shapes = []struct {
 	{rowOf(`["null","bytes"]`), "\x00", older, `{"x":null,"x_base64":null}`},
 	{rowOf(`"bytes"`), "\x02\xff", older, `{"x_base64":"/w==","x":null}`},
 	{rowOf(`"bytes"`), "\x02?", older, `{"x":"?"}`},
-	{schema: rowOf(`["float","double","boolean",{"type":"fixed","name":"D","size":12,"logicalType":"duration"},{"type":"enum","name":"E","symbols":["a-b"]}]`), data: "\x08\x00", want: `{"x":"a-b"}`},
+	{schema: rowOf(`["float","double","boolean",{"type":"fixed","name":"D","size":12,"logicalType":"duration"},{"type":"enum","name":"E","symbols":["a-b"]}]`), data: "\x08\x00", want: `{"x":{"E":"a-b"}}`},
 	{schema: entryMap, data: "\x00\x0a\x05\x08\x07\x12\x01a", want: `{"tags":{"7":"a"}}`},
 	{schema: entryMap, data: "\x04\x00\x02\x08\x07", want: `{"n":7}`},
 	{schema: protoMoney, data: "\x00\x0a\x05\x0a\x01\x05\x18\x02", want: `{"x":0.05}`},

@@ -14,12 +14,15 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 )
 
 // ErrData says that a schema does not describe the bytes of a message.
@@ -123,6 +126,31 @@ func (d *Decoder) Key(data []byte) (json []byte, ok bool, err error) {
 	return k.JSON, k.JSON != nil || err != nil, err
 }
 
+// Meaning is for the packages of this module. It returns what the schema behind some Decoded.Types says beyond its values: how it reads
+// those of earlier schemas, or nil; and whether Style.IsFormer would write them otherwise.
+func (d *Decoder) Meaning(types *declared.Type) (_ opaque.Value[*evolution.Schema], isReshaped bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := map[schemaID]fetched{{}: {decoder: d.file}}
+	maps.Copy(all, d.known)
+	for id, one := range all {
+		switch known := one.decoder.(type) {
+		case jsonSchema:
+			isReshaped = isReshaped || types == &known.root.declared
+		case *avroDecoder:
+			if known == nil || types != &known.types {
+				continue
+			}
+			s := &evolution.Schema{Name: shortName(known.root.name), ID: id.number, Rules: known.root.rules(nil)}
+			for _, alias := range known.root.aliases {
+				s.FormerNames = append(s.FormerNames, shortName(alias))
+			}
+			return opaque.Wrap(s), known.hasTags
+		}
+	}
+	return opaque.Value[*evolution.Schema]{}, isReshaped
+}
+
 // schema returns a schema of the registry, which it asks once.
 func (d *Decoder) schema(id schemaID, mayAsk bool) (decoder, error) {
 	d.mu.Lock()
@@ -181,7 +209,7 @@ func newDecoder(t Text) (decoder, error) {
 	case "PROTOBUF_NATIVE":
 		return newNativeProtobuf(t)
 	case "JSON":
-		return plain{}, nil
+		return newJSONSchema(t.Text), nil
 	}
 	return nil, fmt.Errorf("unknown type %q; want AVRO, PROTOBUF or JSON", t.Type)
 }

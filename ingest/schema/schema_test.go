@@ -59,7 +59,7 @@ func TestAvroValuesKeepTheirDigits(t *testing.T) {
 			{"type":"map","values":"n.R"},{"type":"array","items":"n.E"},{"type":"long","logicalType":"timestamp-millis"},{"type":"bytes","logicalType":"decimal","precision":4,"scale":1}]}`,
 			[]any{nil, 0.5, map[string]any{"n.E": "A"}, map[string]any{"F": [2]byte{'a', 'b'}}, map[string]any{"n.R": map[string]any{"r": 1}},
 				map[string]any{"map": map[string]any{"x": map[string]any{"r": 2}}}, []any{"A"}, at, big.NewRat(15, 10)},
-			`[null,0.5,"A","ab",{"r":1},{"x":{"r":2}},["A"],"2026-01-02T03:04:05.678Z",1.5]`},
+			`[null,{"double":0.5},{"E":"A"},{"F":"ab"},{"R":{"r":1}},{"map":{"x":{"r":2}}},{"array":["A"]},{"long":"2026-01-02T03:04:05.678Z"},{"bytes":1.5}]`},
 		{`{"type":"record","name":"shop.T","fields":[{"name":"z","type":"bytes"},{"name":"photo","type":"bytes"},{"name":"list","type":{"type":"array","items":"int"}},
 			{"name":"next","type":["null","T"]},{"name":"kind","type":{"type":"enum","name":"K","symbols":["A","B"]}}]}`,
 			map[string]any{"z": []byte("text"), "photo": []byte{0xff, 0}, "list": []any{1, 2}, "kind": "B", "next": map[string]any{

@@ -10,6 +10,8 @@ import (
 type declaring struct {
 	isOpen map[any]bool // records around the one that is declared
 	fields int
+
+	isFormer bool // see Style.IsFormer
 }
 
 func newDeclaring() *declaring { return &declaring{isOpen: make(map[any]bool)} }

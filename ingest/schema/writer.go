@@ -20,6 +20,10 @@ type Style struct {
 	// always written so, and the values of topics that have such rows.
 	BytesByContent bool
 
+	// IsFormer writes values as release 0.5.0 does, for topics that have such rows: a union of Avro without the name of its branch, and
+	// JSON as it is, whatever its JSON Schema declares. Keys are always written so.
+	IsFormer bool
+
 	// UnsetIsNull writes null for the fields of Protobuf that are not set, as they are in the row of a database.
 	UnsetIsNull bool
 
@@ -36,7 +40,9 @@ type Style struct {
 }
 
 // keyStyle is the style of the keys of values in this one.
-func (s Style) keyStyle() Style { return Style{BytesByContent: true, MaxBytes: s.MaxBytes} }
+func (s Style) keyStyle() Style {
+	return Style{BytesByContent: true, IsFormer: true, MaxBytes: s.MaxBytes}
+}
 
 // writer makes the JSON of one key or value. After its first error the JSON is of no use.
 type writer struct {

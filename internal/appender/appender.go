@@ -337,6 +337,9 @@ func (a *Appender) addOrRefuse(ctx context.Context, rec *Record, ifNew error) er
 		a.types.distinct.add(rec)
 	}
 	in.result.Duplicates += sum.duplicates
+	if rec.IsChange && (sum.rows > 0 || sum.duplicates == 0) {
+		a.followStale(rec)
+	}
 	if sum.rows == 0 {
 		return nil
 	}

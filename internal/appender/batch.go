@@ -68,7 +68,7 @@ func (b *Batch) Add(ctx context.Context, in Reader, o Options) (Result, error) {
 	a := b.appender
 	a.setInput(in, o)
 	a.input.isBatched = true
-	if a.segment.writer.Rows() == 0 {
+	if a.segment.writer.Rows() == 0 && len(a.segment.stale) == 0 {
 		a.beginSegment(nil) // with the name of the program
 	}
 	after, messages, gaps := a.tail.last, a.segment.messages, a.segment.gaps

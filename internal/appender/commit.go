@@ -72,8 +72,12 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 	for try := 1; ; try++ {
 		edit := a.tail.edit(a.base.Last)
 		urgency := a.input.Save(&edit, false)
-		if urgency == Unchanged {
+		pending := segment{stale: a.segment.stale, hasMoreStale: a.segment.hasMoreStale}
+		if urgency == Unchanged && len(pending.stale) == 0 {
 			return nil
+		}
+		if err := a.commitStale(ctx, a.base, &pending, &edit); err != nil {
+			return err
 		}
 		if a.doubts.Any() || len(edit.Doubts) > 0 {
 			urgency = Required
@@ -87,6 +91,7 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 		m, err := a.commitWithDoubts(ctx, a.change(a.topic.NewCommitID(), nil), edit)
 		switch {
 		case err == nil:
+			a.segment.stale, a.segment.hasMoreStale = nil, false
 			a.input.Committed(ctx)
 			a.doubts.Tell(edit.Doubts, m)
 			a.base, a.baseAt = m, a.topic.Now()
@@ -103,6 +108,9 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 			return err
 		}
 		if err := a.rebase(ctx, m); err != nil {
+			return err
+		}
+		if err := a.addStaleAgain(ctx, &pending); err != nil {
 			return err
 		}
 	}

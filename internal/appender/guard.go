@@ -48,6 +48,16 @@ func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
 
 // isOld reports whether the topic has a record, without moving the cursor.
 func (a *Appender) isOld(ctx context.Context, rec *Record) (bool, error) {
+	isPassed, err := a.isPassed(ctx, rec)
+	if isPassed || err != nil || rec.Copy.Valid || rec.ID.Valid {
+		return isPassed, err
+	}
+	err = a.tail.learn(ctx, a.base, rec)
+	return a.tail.has(rec), err
+}
+
+// isPassed is isOld by the place of a record alone, whatever its producer has sent.
+func (a *Appender) isPassed(ctx context.Context, rec *Record) (bool, error) {
 	if rec.Copy.Valid {
 		return false, nil // its source reads only what the topic lacks
 	}
@@ -55,11 +65,7 @@ func (a *Appender) isOld(ctx context.Context, rec *Record) (bool, error) {
 		return !rec.ID.V.EntryPosition().After(a.base.Last), nil
 	}
 	verdict, err := a.input.Lookup(ctx, &Record{Line: rec.Line, Offset: rec.Offset})
-	if verdict.IsStored || err != nil {
-		return verdict.IsStored, err
-	}
-	err = a.tail.learn(ctx, a.base, rec)
-	return a.tail.has(rec), err
+	return verdict.IsStored, err
 }
 
 // catchUp goes on behind the latest version. The run must have no uncommitted rows.

@@ -18,10 +18,12 @@ func (a *Appender) awaitCommit(ctx context.Context) error {
 		return nil
 	}
 	since, expected := a.segment, a.tail
-	if err := a.persist(ctx, u); err != nil || a.tail == expected || !since.hasRows() {
+	if err := a.persist(ctx, u); err != nil || a.tail == expected {
 		return err
 	}
-	a.endPart(&since, expected.last)
+	if since.hasRows() {
+		a.endPart(&since, expected.last)
+	}
 	return a.addAgain(ctx, since)
 }
 
@@ -130,7 +132,10 @@ func (a *Appender) addAgain(ctx context.Context, lost segment) error {
 		}
 		messages = messages[:0]
 	}
-	return addSkipped(math.MaxInt64)
+	if err := addSkipped(math.MaxInt64); err != nil {
+		return err
+	}
+	return a.addStaleAgain(ctx, &lost)
 }
 
 // checkSequences returns an ErrConflict if the producers of a record that was added again do not know its sequences.

@@ -30,6 +30,9 @@ type segment struct {
 	gaps     int64
 	draft    Draft
 
+	stale        staleSet
+	hasMoreStale bool // than the set holds
+
 	// timedNow are the positions whose publish time comes from the input, and equals the clock of the run.
 	timedNow map[segments.Position]bool
 

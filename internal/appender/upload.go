@@ -105,6 +105,9 @@ func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := a.commitStale(ctx, u.base, &u.segment, &u.edit); err != nil {
+		return err
+	}
 	if isRewritten {
 		return pieces.put(ctx, u.covers.Through)
 	}

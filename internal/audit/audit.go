@@ -6,10 +6,13 @@
 //
 // The table is read as it is, without a publish, which would replace what another program has written. The topic is first brought to the
 // position at which the source is read again, so that pending changes are no differences. If the source cannot be read again, the table
-// is compared with the compacted log from which it was published.
+// is compared with the log of its topic, which proves less.
 //
 //	table.go    the version of the table, and that of the topic which it shows
-//	source.go   the catch-up, the copy of the source, and the differences that are expected
+//	source.go   the catch-up, and the copy of the source
+//	count.go    the source's own count of its rows, which shares no code with the import
+//	excuses.go  the rows that a table may lack
+//	log.go      the comparison with the log
 //	sides.go    makes Parquet files of both sides, so that one reader defines when rows are equal
 //	compare.go  sums of digests prove most rows equal; differences.go looks at the others
 package audit
@@ -55,6 +58,9 @@ type Result struct {
 	Against string `json:"against"`          // source or log
 	Reason  string `json:"reason,omitempty"` // why it is the log
 
+	// HasFallenBack says that the last audit that passed was not against the log, or that there was none.
+	HasFallenBack bool `json:"-"`
+
 	Rows int64 `json:"rows"` // that were compared, on the side of the table
 	Differences
 
@@ -76,6 +82,9 @@ type Differences struct {
 
 	Columns  []string  `json:"columns,omitempty"` // in which any rows differ
 	Examples []Example `json:"examples,omitempty"`
+
+	// Miscount says where the source has more or fewer rows than an import accounts for. They count as missing or extra, without examples.
+	Miscount string `json:"miscount,omitempty"`
 
 	// Damage names a wrong schema, and the objects of the table that cannot be read. The rows of these count as missing.
 	Damage []string `json:"damage,omitempty"`
@@ -115,7 +124,8 @@ type run struct {
 	isStopped bool // the topic no longer follows its source
 
 	seen       *manifest.Manifest // the latest version when the comparison began
-	wrongTable *Differences       // against the log; nil: there are none
+	wrongTable *Differences       // against the compacted view; nil: there are none
+	wrongView  *Differences       // of the compacted view against the log
 	wrongRows  *Differences       // of the topic against the source
 }
 
@@ -164,18 +174,13 @@ func (r *run) compare(ctx context.Context) (err error) {
 		}
 	}
 	r.result.Against = AgainstLog
-	c, err := r.compareWithLog(ctx)
-	r.result.Rows, r.result.Differences = c.rows, c.Differences
-	return err
-}
-
-func (r *run) compareWithLog(ctx context.Context) (*comparison, error) {
-	c := r.newComparison(func(string) bool { return true })
-	err := c.run(ctx, r.table.files, r.table.compacted(r.Topic, r.table.basis))
-	if c.any() {
-		r.wrongTable = &c.Differences
+	r.result.HasFallenBack = r.seen.AuditOf(r.table.options.Place).Against != AgainstLog
+	c, err := r.compareWithoutSource(ctx)
+	if err != nil {
+		return err
 	}
-	return c, err
+	r.result.Rows, r.result.Differences = c.rows, c.Differences
+	return nil
 }
 
 // checkUndisturbed returns a conflict if differences may be the work of an erasure or a purge, which delete files at once.
@@ -200,6 +205,7 @@ func (r *run) record(ctx context.Context) error {
 		}
 	}
 	raise(manifest.DoubtWrongTable, "a table differs from the topic", r.wrongTable)
+	raise(manifest.DoubtFold, "the compacted view differs from the log", r.wrongView)
 	raise(manifest.DoubtWrongRows, "the topic differs from its source", r.wrongRows)
 	if r.result.Against == AgainstSource && r.wrongRows == nil {
 		edit.Settles = r.seen.SettledBy(repairs.Report{Job: repairs.Audit})

@@ -21,13 +21,9 @@ type comparison struct {
 	Differences
 	job *Job
 
-	// Differences are excused if they are of an erased key, or if the row is missing and may have expired.
-	isErased       func(key []byte) (bool, error) // nil: none is
-	mayHaveExpired bool
+	excuses *excuses // nil: there are none
 
-	rows       int64 // of the actual side
-	expired    int64
-	erasedKeys int64 // whose differences were excused
+	rows, wantedRows int64 // of the two sides
 }
 
 func (r *run) newComparison(isCompared func(column string) bool) *comparison {
@@ -47,7 +43,7 @@ func (c *comparison) run(ctx context.Context, actual, wanted side) error {
 		}
 		return nil
 	})
-	c.rows = counts[0]
+	c.rows, c.wantedRows = counts[0], counts[1]
 	if err != nil || slices.Equal(sums[0], sums[1]) {
 		return err
 	}

@@ -174,10 +174,16 @@ func dropNulls(value any) {
 type unmatched struct {
 	counts [2]int64
 	first  [2][]byte // the data of one record of each side
+	last   lastMessage
 }
 
 // match finds the differences among the rows that were added.
 func (s *suspects) match(ctx context.Context) error {
+	if s.excuses.needsLog() {
+		if err := s.excuses.addLog(ctx, s.sorters[0]); err != nil {
+			return err
+		}
+	}
 	actual, err := s.sorters[0].Sorted(ctx)
 	if err != nil {
 		return err
@@ -191,6 +197,11 @@ func (s *suspects) match(ctx context.Context) error {
 	for err = read(&next); err == nil; {
 		var u unmatched
 		for group := next.Key[0]; err == nil && next.Key[0] == group; {
+			if next.Key[1] == ofLog {
+				u.last = lastMessage(next.Data[0])
+				err = read(&next)
+				continue
+			}
 			row, data, surplus := next.Key[1], bytes.Clone(next.Data), int64(0)
 			for ; err == nil && next.Key[0] == group && next.Key[1] == row; err = read(&next) {
 				surplus += 1 - 2*int64(next.Key[2])
@@ -201,7 +212,7 @@ func (s *suspects) match(ctx context.Context) error {
 				u.counts[1], u.first[1] = u.counts[1]-surplus, data
 			}
 		}
-		if err := s.report(&u); err != nil {
+		if err := s.report(ctx, &u); err != nil {
 			return err
 		}
 	}
@@ -211,7 +222,7 @@ func (s *suspects) match(ctx context.Context) error {
 	return err
 }
 
-func (s *suspects) report(u *unmatched) error {
+func (s *suspects) report(ctx context.Context, u *unmatched) error {
 	data := u.first[0]
 	if data == nil {
 		data = u.first[1]
@@ -223,17 +234,11 @@ func (s *suspects) report(u *unmatched) error {
 	if end := cellBytes * len(s.names); len(data) > end {
 		key = data[end:]
 	}
-	if s.isErased != nil && key != nil {
-		if isErased, err := s.isErased(key); isErased || err != nil {
-			s.erasedKeys++
-			return err
-		}
-	}
 	different := min(u.counts[0], u.counts[1])
-	extra, missing := u.counts[0]-different, u.counts[1]-different
-	if s.mayHaveExpired {
-		s.expired += missing
-		missing = 0
+	extra := u.counts[0] - different
+	missing, err := s.excuses.apply(ctx, key, u.last, u.counts[1]-different)
+	if err != nil {
+		return err
 	}
 	var columns []string
 	for i, name := range s.names {

@@ -34,7 +34,7 @@ func (r *run) whyNoSource() string {
 		return "the source is gone"
 	case hasOnlyCurrentRows && (m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst):
 		return "the source has only its current rows, and the topic's fold keeps earlier ones"
-	case m.ValuesSince != 0 && !hasOnlyCurrentRows && !fold.Of(m.Settings).IsPlain():
+	case m.ExpiredRows() > 0 && !hasOnlyCurrentRows && !fold.Of(m.Settings).IsPlain():
 		return "values have expired, which the topic's fold would take from the source again"
 	case m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && m.ErasedIn > 0:
 		return "rows were erased, and without a key they cannot be told from missing ones"
@@ -60,7 +60,9 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := resync.NewCopy(ctx, r.Env, r.Match, r.Topic, now.Version, r.isStopped)
+	env, count := r.Env, new(secondCount)
+	env.Miscounted = count.addFile
+	wanted, err := resync.NewCopy(ctx, env, r.Match, r.Topic, now.Version, r.isStopped)
 	if err != nil {
 		return err
 	}
@@ -83,10 +85,14 @@ func (r *run) compareWithSource(ctx context.Context) error {
 		return without(join(without(published, pending.digests), t.messages(r.pendingRows(ctx, followed, pending.keys))), changing)
 	}
 	c, err := r.compareRows(ctx, caughtUp(t.files), inSource)
+	if counter, isCounter := r.Match.Source.(source.Counter); isCounter && err == nil {
+		err = count.addTable(ctx, counter, c.wantedRows+wanted.ErasedKeys+wanted.Rejected)
+	}
+	count.addTo(&c.Differences)
 	r.result.Rows, r.result.Differences = c.rows, c.Differences
 	r.result.PendingKeys, r.result.ChangingKeys = pending.count, int64(len(changing))
-	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = max(wanted.ErasedKeys, c.erasedKeys), c.expired, wanted.Rejected
-	if err != nil || (!c.any() && c.erasedKeys+c.expired == 0) {
+	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = max(wanted.ErasedKeys, c.excuses.erasedKeys), c.excuses.expired, wanted.Rejected
+	if err != nil || (!c.any() && c.excuses.erasedKeys+c.excuses.expired == 0) {
 		return err
 	}
 
@@ -97,7 +103,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	}
 
 	// The log tells whose fault the differences are, and whether the topic lacks the rows that were excused.
-	inLog, err := r.compareWithLog(ctx)
+	inLog, err := r.compareWithView(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -106,6 +112,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 		return nil
 	case inLog.any():
 		c, err = r.compareRows(ctx, caughtUp(t.compacted(r.Topic, t.basis)), inSource)
+		count.addTo(&c.Differences)
 	}
 	if c.any() {
 		r.wrongRows = &c.Differences
@@ -132,13 +139,7 @@ func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison
 		}
 		return name == restColumn || name == columns.OpColumn || !r.table.schema.IsMetadata(name)
 	})
-	c.mayHaveExpired = r.seen.ValuesSince != 0
-	if r.seen.ErasedIn > 0 {
-		c.isErased = func(key []byte) (bool, error) {
-			_, isErased, err := r.seen.Erasure(ctx, r.Topic.Hasher().Digest(key))
-			return isErased, err
-		}
-	}
+	c.excuses = &excuses{topic: r.Topic, version: r.seen}
 	return c, c.run(ctx, actual, wanted)
 }
 

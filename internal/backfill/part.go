@@ -141,6 +141,9 @@ func (p *part) join(next *part, after segments.Position, seed manifest.Reading) 
 	if next.Cut != "" {
 		return next.Cut
 	}
+	if slices.ContainsFunc(p.Doubts, func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLostUpdate }) {
+		return "it may have the deletes of documents whose updates an earlier split has lost"
+	}
 	if most := cmp.Or(next.MaxRejects, appender.DefaultMaxRejects); p.Rejected+next.Rejected > most {
 		return fmt.Sprintf("with it, more than %d records would be rejected", most)
 	}

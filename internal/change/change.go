@@ -156,6 +156,13 @@ type completion struct {
 }
 
 func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*segments.Message) error) (isRewritten bool, _ error) {
+	if c.held.timesDeletes && !c.rows.Base.Last.IsNone() {
+		c.isReading = true
+		if err := c.held.findTimedDeletes(ctx, c.rows.All(ctx, segments.Headers), c.isAborted); err != nil {
+			return false, err
+		}
+		c.isReading = false
+	}
 	if err := c.index(ctx); err != nil {
 		return false, err
 	}

@@ -207,6 +207,45 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, has
 	return nil
 }
 
+// endWithTimedDelete returns those of some keys whose last message with an event time is a delete, in a topic with order=event_time.
+// That is their winner, or a later message that has lost to it, which lies in a segment with a time that is not after the winner's.
+func (e *earlier) endWithTimedDelete(ctx context.Context, keys []*key) (deleted []*key, _ error) {
+	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	open := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return k.winner == nil })
+	keys = slices.Clone(open)
+	lastDeletes := make(map[*key]bool) // of the keys with a message that has lost
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			_, isFound := lastDeletes[k]
+			return isFound || k.winnerAt.EntryPosition().After(segment.Range.Through)
+		})
+		if len(open) == 0 {
+			break
+		}
+		oldest := segment.Info.MinEvent
+		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool { return !oldest.Valid || oldest.V > k.winner.time.Millis })
+		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
+			if err != nil {
+				return nil, err
+			}
+			if k := e.keys[string(m.Key)]; m.Position.After(k.winnerAt) && m.EventTime.Valid {
+				lastDeletes[k] = m.Kind == segments.KindTombstone
+			}
+		}
+	}
+	return slices.DeleteFunc(keys, func(k *key) bool {
+		if deletes, hasLost := lastDeletes[k]; hasLost {
+			return !deletes
+		}
+		return !k.winner.deletes || k.winner.time == fold.Untimed
+	}), nil
+}
+
 // readExpiredDeletes sets the last stored message of the keys whose delete has left the compacted view, but not the log. It follows
 // readLast. since has a time for each key, before which its delete does not matter. It loses the keys that are found.
 func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segments.Millis) error {

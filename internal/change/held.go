@@ -2,6 +2,7 @@ package change
 
 import (
 	"context"
+	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -62,17 +63,46 @@ func newHeld(e *earlier, rule fold.Rule, n needs) *held {
 
 func (h *held) isEmpty() bool { return len(h.wanted) == 0 }
 
+func isUntimedDelete(row *appender.Row) bool {
+	return row.Kind == segments.KindTombstone && row.IsChange && !row.EventTime.Valid
+}
+
+// findTimedDeletes comes before the first pass. A segment can begin between a delete event and its null, so it asks the log about
+// the keys whose first row in the segment is a delete without a time.
+func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Row, error], isAborted func(*appender.Row) bool) error {
+	var keys []*key
+	isSeen := make(map[segments.Digest]bool)
+	for row, err := range rows {
+		if err != nil {
+			return err
+		}
+		if row.Key == nil || isAborted(row) {
+			continue
+		}
+		digest := h.earlier.topic.Hasher().Digest(row.Key)
+		if !isSeen[digest] && isUntimedDelete(row) {
+			keys = append(keys, h.earlier.key(row.Key))
+		}
+		isSeen[digest] = true
+	}
+	deleted, err := h.earlier.endWithTimedDelete(ctx, keys)
+	for _, k := range deleted {
+		h.hasTimedDelete[k.text] = true
+	}
+	return err
+}
+
 // index takes the next row of the first pass, which has a key and is not aborted.
 func (h *held) index(row *appender.Row) {
 	deletes := row.Kind == segments.KindTombstone
 	if h.timesDeletes {
-		switch {
-		case deletes && row.EventTime.Valid:
-			h.hasTimedDelete[string(row.Key)] = true
-		case deletes && row.IsChange && !h.hasTimedDelete[string(row.Key)]:
+		if isUntimedDelete(row) && !h.hasTimedDelete[string(row.Key)] {
 			h.untimed[row.Position] = true
 			h.want(row.Key)
-		default:
+		}
+		if deletes && (row.EventTime.Valid || row.IsChange) {
+			h.hasTimedDelete[string(row.Key)] = true
+		} else {
 			delete(h.hasTimedDelete, string(row.Key))
 		}
 	}

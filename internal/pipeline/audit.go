@@ -52,7 +52,7 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 		if topic == "" && !c.listing.Has(name) && c.isWaiting(ctx, name) {
 			continue
 		}
-		result, err := c.audit(ctx, name)
+		result, err := c.audit(ctx, name, c.sourceOf(name))
 		if topic != "" || len(f.sources) > 0 || !errors.Is(err, audit.ErrNoTable) {
 			report(name, result, err)
 		}
@@ -69,6 +69,7 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 // auditedTopics returns the one topic, or all for which the file should have made a table, and why some sources cannot tell theirs.
 func (c *cycle) auditedTopics(ctx context.Context, only string) (topics []string, errs []error) {
 	defer c.shared.Close()
+	errs = c.findOrigins(ctx, only)
 	for _, s := range c.file.sources {
 		if only != "" && c.sourceOf(only) != nil {
 			break
@@ -86,10 +87,19 @@ func (c *cycle) auditedTopics(ctx context.Context, only string) (topics []string
 		return []string{only}, errs
 	}
 	topics = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(c.listing.Names(), maps.Keys(c.owners)))))
-	return slices.DeleteFunc(topics, func(name string) bool {
+	var others []string
+	topics = slices.DeleteFunc(topics, func(name string) bool {
 		s := c.sourceOf(name)
+		if len(c.file.sources) > 0 && s == nil {
+			others = append(others, name)
+		}
 		return len(c.file.sources) > 0 && (s == nil || !s.publishes)
-	}), errs
+	})
+	if len(others) > 0 {
+		c.log.Warn("the sync file lacks some topics of the store, so they are not audited; name one to compare its table with its log",
+			"topics", strings.Join(others, ", "))
+	}
+	return topics, errs
 }
 
 // isWaiting reports whether a sync would make no topic either, as for a folder without files.
@@ -107,7 +117,7 @@ func (c *cycle) sourceOf(topic string) *spec {
 			return s
 		}
 	}
-	if origin, _, isHistory := strings.Cut(topic, manifest.HistorySuffix); isHistory && c.listing.Has(origin) {
+	if origin := c.origins[topic]; origin != "" {
 		if s := c.sourceOf(origin); s != nil {
 			return s.ofHistory(topic)
 		}
@@ -115,10 +125,31 @@ func (c *cycle) sourceOf(topic string) *spec {
 	return nil
 }
 
+// findOrigins notes of which topic each history is. Names do not tell that: any topic can end with the suffix of a history.
+func (c *cycle) findOrigins(ctx context.Context, only string) (errs []error) {
+	c.origins = make(map[string]string)
+	for _, name := range c.listing.Names() {
+		for _, suffix := range []string{manifest.HistorySuffix, ".changes"} {
+			origin, hasSuffix := strings.CutSuffix(name, suffix)
+			if !hasSuffix || !c.listing.Has(origin) || (only != "" && only != name) {
+				continue
+			}
+			m, err := source.NewJob(source.Options{}, source.Env{Store: c.Store, Topics: c.Topics}).LatestOf(ctx, name)
+			if err != nil {
+				errs = append(errs, fmt.Errorf("topic %q: %w", name, err))
+			} else if m != nil && m.IsHistory() {
+				c.origins[name] = origin
+			}
+		}
+	}
+	return errs
+}
+
 // audit tries until no other writer has disturbed it. Each try is a cycle of its own, so a database holds a snapshot only for one table.
-func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ error) {
+// s is the source of the topic, or nil.
+func (c *cycle) audit(ctx context.Context, name string, s *spec) (result audit.Result, _ error) {
 	topic, err := manifest.Open(ctx, c.Store, name, c.Topics)
-	if errors.Is(err, manifest.ErrTopicNotFound) && c.sourceOf(name) != nil {
+	if errors.Is(err, manifest.ErrTopicNotFound) && s != nil {
 		return result, fmt.Errorf("%w, because no sync has imported its source", audit.ErrNoTable)
 	} else if err != nil {
 		return result, err
@@ -128,12 +159,12 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 		one := &cycle{Env: c.Env, file: c.file, log: c.log, closing: c.closing, total: c.total, listing: c.listing, marks: c.marks, owners: make(map[string]*spec)}
 		one.Only, one.Shard, one.Every, one.isAudit = name, Shard{}, 0, true
 		defer one.shared.Close()
-		job, err := one.findAudited(ctx, topic, c.sourceOf(name))
+		job, err := one.findAudited(ctx, topic, s)
 		if err == nil {
 			result, err = audit.Run(ctx, job)
 			err = source.OfComparison(err) // it imports the changes of a database first
 		}
-		if err == nil && job.NoMatch == sourceIsGone && c.board().Last(name, c.sourceOf(name).from, c.Topics.Now()).Cause == lag.GoneCause {
+		if err == nil && job.NoMatch == sourceIsGone && c.board().Last(name, s.from, c.Topics.Now()).Cause == lag.GoneCause {
 			err = source.Missing(errors.New(lag.GoneCause + ", so the table may be out of date; `compact status` says what to do"))
 		}
 		return err
@@ -203,8 +234,12 @@ func (t *task) auditAsUpkeep(ctx context.Context) {
 	}
 	if err == nil {
 		var result audit.Result
-		if result, err = t.audit(ctx, t.result.Topic); result.State != "" {
+		if result, err = t.audit(ctx, t.result.Topic, t.source); result.State != "" {
 			t.result.Audit = &result
+		}
+		if result.HasFallenBack && err == nil {
+			t.log.Warn("audits of this table compare it only with its log, and do not prove that it has all rows of its source",
+				"topic", t.result.Topic, "reason", result.Reason)
 		}
 		m, _ := topic.Latest(t.closing) // after an error, the health is that of the last version that was read
 		t.see(ctx, m)

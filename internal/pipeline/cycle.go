@@ -211,7 +211,9 @@ type cycle struct {
 
 	mu     sync.Mutex
 	owners map[string]*spec // by topic
-	groups []readGroup
+
+	origins map[string]string // of the histories; only Audit sets it
+	groups  []readGroup
 
 	surveying sync.Mutex
 	survey    erase.Survey

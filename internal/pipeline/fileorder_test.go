@@ -135,7 +135,7 @@ func TestNamesThatTellTheOrderNeedNoTimes(t *testing.T) {
 		{"orders_2026-01-31.csv", "orders_2026-02-01.csv"}, {"2026/01/31/b.csv", "2026/02/01/a.csv"},
 		{"year=2026/month=1/day=31/part-1.csv", "year=2026/month=2/day=1/part-0.csv"},
 		{"2026-01/part-3.csv", "2026-02/part-0.csv"}, {"month=202601/part-3.csv", "month=202602/part-0.csv"},
-		{"LOAD00000001.csv", "20260101-000000000.csv"},
+		{"LOAD00000001.csv", "20251231-120000000.csv"},
 	} {
 		t.Run(names[0], func(t *testing.T) {
 			w := newWorld(t, "")

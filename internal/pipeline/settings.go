@@ -133,7 +133,7 @@ func (t *turn) noteSettings(ctx context.Context) error {
 // warnOfExpired says that a change of value_retention, which has led to a version, brings no rows back.
 func (t *task) warnOfExpired(m *manifest.Manifest, changes []string) {
 	isRetention := func(change string) bool { return strings.HasPrefix(change, "value_retention=") }
-	if m.ValuesSince != 0 && slices.ContainsFunc(changes, isRetention) {
+	if m.ExpiredRows() > 0 && slices.ContainsFunc(changes, isRetention) {
 		remedy := t.commands().Complete("if they have expired by mistake, run `compact repair TOPIC --missing keep`", m.Name)
 		t.log.Warn("rows that have expired under the earlier value_retention do not return", "topic", m.Name, "remedy", remedy)
 	}

@@ -19,8 +19,8 @@ const Mover = "ledgerfold.rekey"
 // Updater is Mover for a single row whose key the database has updated.
 const Updater = "ledgerfold.update"
 
-// Deleter is the producer of a delete that Postgres has sent for a row that no longer exists. Other deletes may stand for a row that has
-// only left the table for a while.
+// Deleter is the producer of a delete for a row that a table of Postgres no longer has. Other deletes stand for a row that a filter hides,
+// that a person has deleted from the topic, or that is about to be copied again.
 const Deleter = "ledgerfold.delete"
 
 // Conversion gives stored rows the key that the first event after a change has. It knows three ways to a new key column:

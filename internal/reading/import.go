@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
@@ -21,6 +22,9 @@ import (
 type Import struct {
 	// HasNamedLog says that the input is a log with a name of its own. Like each source of Kafka, it has its own way of reading.
 	HasNamedLog bool
+
+	// IsAgain says that the import reads a source from its beginning for a comparison, so the memory is of later records.
+	IsAgain bool
 
 	Memory // with what the import has added
 
@@ -34,7 +38,8 @@ type Import struct {
 	// name. They may be misspelled, and must not block every later import.
 	unchecked []string
 
-	hasOwnKeys bool // Keys and IsRekeying are this import's, whatever another one has stored
+	hasOwnSchema bool // Schema is this import's, whatever another one has stored
+	hasOwnKeys   bool // Keys and IsRekeying are this import's, whatever another one has stored
 
 	newLayouts map[string]primarykey.Layout // of the tables whose columns this import has seen change
 
@@ -113,6 +118,10 @@ func (i *Import) Findings() *mapping.Findings {
 	i.findings.AddKeyColumn(i.KeyColumns[i.log])
 	i.findings.AddDecimals(i.Decimals)
 	i.findings.AddMarkers(i.Markers)
+	for fact := range i.Facts {
+		mapping.AddFact(&i.findings, fact)
+	}
+	mapping.SetEarlierColumns(&i.findings, i.EarlierColumns)
 	return &i.findings
 }
 
@@ -143,6 +152,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 		return manifest.Reading{}, err
 	}
 	i.Memory, i.changes = i.with(c.Way), true
+	i.EarlierColumns = withColumns(i.EarlierColumns, c.Columns)
 	i.Spelling, i.Drop = cmp.Or(i.Spelling, spelling), union(i.Drop, c.Drop)
 	if !i.known[text] {
 		if err := i.join(text, after); err != nil {
@@ -168,11 +178,14 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 	return next, err
 }
 
+// SetSchema makes the next commit store the newest schema of the values.
+func (i *Import) SetSchema(s *evolution.Schema) { i.Schema, i.hasOwnSchema = s, true }
+
 // keepFindings adds to the memory what the rows of this import have shown.
 func (i *Import) keepFindings() {
 	keys, dropped := i.Findings().Known()
 	i.Dropped, i.Decimals = dropped, i.findings.Decimals()
-	i.Markers = i.findings.Markers()
+	i.Markers, i.Facts = i.findings.Markers(), mapping.FactsOf(&i.findings)
 	i.addKeyColumn(i.log, i.findings.KeyColumn())
 	if keys == "" {
 		return
@@ -202,6 +215,9 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 	other.Spelling, other.Drop = cmp.Or(other.Spelling, i.Spelling), i.Drop
 	if i.hasOwnKeys {
 		other.Keys, other.IsRekeying = i.Keys, i.IsRekeying
+	}
+	if i.hasOwnSchema {
+		other.Schema = i.Schema
 	}
 	i.Memory = other
 	return nil

@@ -23,6 +23,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
@@ -50,6 +51,15 @@ type Memory struct {
 	Markers mapping.Markers `json:"delete_columns,omitempty"`
 
 	Decimals mapping.Decimals `json:"decimals,omitzero"` // of all CSV files so far
+
+	// Facts has what else the records have shown, including the tables that change events have named; see tables.go.
+	Facts mapping.Facts `json:"facts,omitempty"`
+
+	// Schema is the newest schema of Avro that the values have had, or nil.
+	Schema *evolution.Schema `json:"avro,omitzero"`
+
+	// EarlierColumns has the lists of Way.Columns with which files were read, one for each length, shortest first; see columns.go.
+	EarlierColumns [][]string `json:"earlier_columns,omitempty"`
 
 	// TimeUnit is the unit of event times that are numbers.
 	TimeUnit eventtime.Unit `json:"time_unit,omitzero"`
@@ -107,26 +117,40 @@ func parse(text string, m *manifest.Manifest) (memory Memory, err error) {
 	if err := json.Unmarshal([]byte(text), &memory); err != nil {
 		return memory, fmt.Errorf("how topic %q is read: %w: %v", m.Name, manifest.ErrUnsupported, err)
 	}
+	for _, w := range memory.Ways {
+		memory.EarlierColumns = withColumns(memory.EarlierColumns, w.Columns)
+	}
 	return memory, nil
 }
 
 // stored returns the memory as a topic has it.
 func (m Memory) stored() (manifest.Reading, error) {
+	m.EarlierColumns = m.columnsOfNoWay()
 	text, err := json.Marshal(m, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 	return manifest.Reading{
-		Text:          string(text),
-		HasDeleteRule: m.find(Way.deletes) != nil,
-		HasMapping:    m.find(Way.mapsValues) != nil || m.find(Way.testsForNull) != nil,
-		HasTimeUnit:   m.TimeUnit.Overrides,
-		IsRekeying:    m.IsRekeying,
-		HasDrop:       len(m.Drop) > 0,
-		HasCellRules:  m.find(func(w Way) bool { return len(w.NullText) > 0 || w.DecimalMark != "" }) != nil,
+		Text:            string(text),
+		HasDeleteRule:   m.find(Way.deletes) != nil,
+		HasMapping:      m.find(Way.mapsValues) != nil || m.find(Way.testsForNull) != nil,
+		HasTimeUnit:     m.TimeUnit.Overrides,
+		IsRekeying:      m.IsRekeying,
+		HasDrop:         len(m.Drop) > 0,
+		HasSchemaRules:  m.Facts[mapping.Reshaped] || (m.Schema != nil && m.Schema.Rules != nil),
+		HasMovedColumns: m.hasMovedColumns(),
+		HasCellRules:    m.find(func(w Way) bool { return len(w.NullText) > 0 || w.DecimalMark != "" }) != nil,
 	}, err
 }
 
 // Decodes reports whether the values of some input were change events, Avro or Protobuf, or had their keys within them.
 func (m Memory) Decodes() bool {
 	return m.find(func(w Way) bool { return w.decodes() || w.isLog() && (w.Key != "" || w.Value != "") }) != nil
+}
+
+// HasFormerSchemas reports whether a version with this memory may have values that release 0.5.0 or an earlier one has decoded. Later
+// values keep their shape, until a resync has replaced them all.
+func (m Memory) HasFormerSchemas(version *manifest.Manifest) bool {
+	decodes := func(w Way) bool { return w.hasSchema() || w.Format == format.PulsarOffload }
+	mayHaveDecoded := m.Late || m.find(decodes) != nil || slices.ContainsFunc(version.Merged, func(s manifest.Merged) bool { return s.Pulsar != nil })
+	return !version.Last.IsNone() && mayHaveDecoded && !m.Facts[mapping.CurrentSchemas]
 }
 
 // find returns the first way of some sort, or nil.

@@ -53,8 +53,7 @@ func (o Options) hasSame(earlier Options, name string) bool {
 	case name == "delete_when" || name == "null_text":
 		return slices.Equal(union(o.list(name), nil), union(earlier.list(name), nil))
 	case name == "columns": // older files lack the columns that were added
-		first := earlier.list(name)
-		return len(first) < len(o.list(name)) && slices.Equal(first, o.list(name)[:len(first)])
+		return hasAddedColumns(earlier.list(name), o.list(name))
 	}
 	return false
 }
@@ -113,8 +112,9 @@ func IsSyntax(name string) bool {
 // earlier are the options before. What the topic remembers from elsewhere still holds, above all the spelling of its keys.
 func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, error) {
 	if slices.ContainsFunc(changed, MakesKeys) {
-		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit}
+		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit, EarlierColumns: m.EarlierColumns}
 	}
+	m.Facts, m.Schema = nil, nil // they hold only behind the records that have shown them
 	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -153,6 +154,20 @@ type Notes struct {
 	IsTimeCut    bool // the event time seems to be half written
 	HasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 	MayBeEmpty   bool // its schema is that of strings, so an empty value can be meant as one
+
+	// Schema says how the schema of the values reads those of earlier ones. It is nil unless they are Avro, and else the same pointer while
+	// the schema is the same.
+	Schema *evolution.Schema
+
+	// Server is that of Record.Table, as the connector calls it.
+	Server string
+
+	// TruncatesIn is set for a TRUNCATE of Debezium. It returns the Record.Truncates for a topic that other tables share, or do not.
+	TruncatesIn func(isShared bool) func(key []byte) (bool, error)
+
+	// StaleKeys are keys that the record has changed without saying how, after any of its messages with those keys. Their rows are
+	// out of date until they get another message.
+	StaleKeys [][]byte
 
 	Place string // names a record that NeedsPlace for people, if its Line does not
 

@@ -223,6 +223,8 @@ type run struct {
 	m     *manifest.Manifest
 	state jobs.State
 
+	hasOtherRows bool // see source.HasOtherRows
+
 	planned         []repairs.Job // by a dry run
 	needsResync     bool          // because a rebuild is impossible
 	needsPublish    bool
@@ -276,6 +278,9 @@ func (r *run) hasSource() bool { return r.synced.Source != "" && r.synced.Histor
 func (r *run) look(ctx context.Context) error {
 	m, err := r.topic.Latest(ctx)
 	if err != nil {
+		return err
+	}
+	if r.hasOtherRows, err = source.HasOtherRows(ctx, m); err != nil {
 		return err
 	}
 	reports, err := lag.Read(ctx, r.Env.Store)
@@ -410,7 +415,7 @@ func (r *run) resync(ctx context.Context) error {
 	return err
 }
 
-// confirmResync returns what asks before a resync deletes more rows than were allowed, undoes a restore, or may undo
+// confirmResync returns what asks before a resync deletes more rows than were allowed, undoes what a person has changed, or may undo
 // the changes that an overwritten file had.
 func (r *run) confirmResync(allowed int64) func(resync.Result) error {
 	hasAsked := false
@@ -432,6 +437,8 @@ func (r *run) undoes(counts resync.Result) string {
 	switch file := cmp.Or(r.overwritten.File, counts.Overwritten); {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		return "That undoes a restore."
+	case r.hasOtherRows && file == "":
+		return "The topic has rows from a restore or from another import, and they return to those of the source."
 	case file != "":
 		return "That includes any new files. It undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
 	}

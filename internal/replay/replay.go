@@ -111,6 +111,16 @@ func Load(ctx context.Context, t *manifest.Topic) (*History, error) {
 	return &History{t, newest, moments}, err
 }
 
+// LoadKept is Load with the moments of all versions that are kept, which costs a request for each.
+func LoadKept(ctx context.Context, t *manifest.Topic) (*History, error) {
+	newest, err := t.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	moments, err := t.TimelineThrough(ctx, newest)
+	return &History{t, newest, moments}, err
+}
+
 // Newest returns the version whose objects replays read.
 func (h *History) Newest() *manifest.Manifest { return h.newest }
 

@@ -333,3 +333,20 @@ func (t *Import) keepBinding(ctx context.Context) error {
 		return manifest.Append{Reading: manifest.Reading{Binding: text}}, err
 	})
 }
+
+func isSynced(ctx context.Context, m *manifest.Manifest) (bool, error) {
+	binding, err := m.Binding(ctx)
+	return binding != "", err
+}
+
+// HasOtherRows reports whether a version may have rows that are not of the source of its sync, because a person has changed or
+// imported them.
+func HasOtherRows(ctx context.Context, m *manifest.Manifest) (bool, error) {
+	text, err := m.Binding(ctx)
+	if m.EditedIn != 0 || text == "" || err != nil {
+		return m.EditedIn != 0, err
+	}
+	// Releases up to 0.5.0 have noted only imports, in the same way as the rows of an earlier source.
+	b, err := parseBinding(text, m)
+	return b.HasOthers && m.Postgres == nil && !m.HasDoubt(manifest.DoubtOtherSource) && !m.HasDoubt(manifest.DoubtResync), err
+}

@@ -222,6 +222,10 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	if t.Saved, err = reading.Begin(ctx, topic, t.Latest, j.ResetReading); err != nil {
 		return nil, err
 	}
+	t.Saved.IsAgain = j.Env.ResyncOf != nil
+	if err := t.chooseSchemaStyle(ctx); err != nil {
+		return nil, err
+	}
 	if j.Rejects != "" {
 		t.rejects = &rejects{of: topic, env: &j.Env, name: j.Rejects, folder: j.folder}
 		if other := j.Env.RejectsOf; other != nil {

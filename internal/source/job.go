@@ -66,6 +66,13 @@ type Env struct {
 	// no such place. It can be nil.
 	Stop func() bool
 
+	// IsAudit says that the import is compared with ResyncOf, and replaces nothing. So it must write values as that topic does.
+	IsAudit bool
+
+	// Miscounted, if it is not nil, makes an import count the records of each file a second time, with code of its own. It is told of each
+	// file that has more of them than the import has stored, skipped or rejected. The import must be into an empty topic.
+	Miscounted func(file string, has, accounted int64)
+
 	// Progress starts a display for so many bytes, or for an unknown number if it is 0.
 	Progress func(topic string, bytes int64) (add func(bytes int64), stop func())
 

@@ -29,6 +29,7 @@ type Options struct {
 	FileOrder       FileOrder
 	AllowMassDelete bool
 	ResetReading    bool
+	OneTable        bool            // all change events are of one table, whatever names they give it
 	OnKeyChange     KeyChangePolicy // holds if it goes further than that of the Env
 
 	Format         format.Settings // without Schemas, which Schema or Registry give
@@ -147,6 +148,8 @@ var Definitions = []Definition{
 		Usage: "the Debezium values are plain rows, as written by ExtractNewRecordState"},
 	{Name: "unavailable-value", Group: groupDebezium, value: text(func(o *Options) *string { return &o.Format.Unavailable }),
 		Usage: "Debezium's unavailable.value.placeholder, if you have changed it"},
+	{Name: "one-table", Group: groupDebezium, value: onOff(func(o *Options) *bool { return &o.OneTable }),
+		Usage: "all Debezium events are of one table, whose name, database or server has changed, so a TRUNCATE deletes all rows"},
 	{Name: "on-key-change", Group: groupDebezium, value: value{Text, setKeyChangePolicy}, Default: "stop",
 		Usage: "what to do when a Debezium table's primary key changes: stop; rekey the stored rows; or replace, which rekeys if possible and otherwise deletes the rows until a new snapshot arrives"},
 

@@ -70,6 +70,9 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 			if err == nil {
 				next.Binding, err = t.binding.after(ctx, after)
 			}
+			if err == nil && t.binding == nil {
+				next.IsByHand, err = isSynced(ctx, after)
+			}
 			return next, err
 		},
 	}
@@ -98,8 +101,11 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	}
 	if s.Format.HasEvents() && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
 		keys := newKeyGuard(t, s)
-		s.Guards = []appender.Guard{newColumnGuard(keys), keys} // a re-keying can rename columns, so it comes last
+		s.Guards = []appender.Guard{&tableGuard{into: t}, newColumnGuard(keys), keys} // a re-keying can rename columns, so it comes last
 		s.Format.PassesOtherKeys = !t.Snapshot
+	}
+	if hasWholeValues := s.Format.Value == "" || s.Format.Value == "."; hasWholeValues && t.mayHaveAvro(s.Format) {
+		s.Guards = append(s.Guards, &schemaGuard{into: t, settings: s})
 	}
 	return s, nil
 }

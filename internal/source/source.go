@@ -129,6 +129,12 @@ type Positioned interface {
 	IsAt(m *manifest.Manifest) bool
 }
 
+// Counter is a Positioned source that can count its rows without importing them. An audit uses that as a second opinion.
+type Counter interface {
+	// CountRows returns how many rows an import into an empty topic would find in this pass.
+	CountRows(ctx context.Context) (int64, error)
+}
+
 // Subscriber is a Source whose system keeps records until an import acknowledges them.
 type Subscriber interface {
 	// Unsubscribe removes what makes the system keep them, and returns its name. m is nil if the topic does not exist.

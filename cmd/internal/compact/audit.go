@@ -95,8 +95,11 @@ func printAudit(out *output.Writer, r *audit.Result) {
 		}
 	}
 	verdict := "equals"
-	if r.State != "equal" {
+	switch {
+	case r.State != "equal":
 		verdict = "differs from"
+	case r.Against == audit.AgainstLog:
+		verdict = "was not checked against its source, but matches"
 	}
 	subject := "the table"
 	if r.PendingKeys > 0 {
@@ -105,6 +108,9 @@ func printAudit(out *output.Writer, r *audit.Result) {
 	fmt.Fprintf(out, "%s: %s %s its %s (%s %s)\n", output.Escape(r.Topic), subject, verdict, r.Against, humanize.Comma(r.Rows), english.PluralWord(int(r.Rows), "row", ""))
 	if r.Reason != "" {
 		detail("the source was not read: " + r.Reason)
+	}
+	if r.Miscount != "" {
+		detail(r.Miscount)
 	}
 	for _, c := range []struct {
 		count      int64

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
+	"github.com/ledgerfold/ledgerfold/internal/audit"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -128,7 +129,11 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 	for _, a := range m.Audits {
 		if !a.Proved.IsZero() {
 			format := map[bool]string{false: "Delta", true: "Iceberg"}[a.Kind == manifest.PlaceIceberg]
-			h.Audits = append(h.Audits, fmt.Sprintf("An audit last found the %s table equal to its %s %s.", format, a.Against, output.Ago(a.Proved, c.Now())))
+			text := fmt.Sprintf("An audit last found the %s table equal to its %s %s.", format, a.Against, output.Ago(a.Proved, c.Now()))
+			if a.Against == audit.AgainstLog {
+				text += " It did not read the source."
+			}
+			h.Audits = append(h.Audits, text)
 		}
 	}
 	if h.IsUnknown {

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -17,6 +21,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
 // advice says how to read one topic, table or set of files.
@@ -240,7 +245,7 @@ func (a *advisor) adviseKeyed(ctx context.Context) error {
 var errEventsNeedKey = source.Usagef("the Debezium change events have no keys").WithHint("name the columns of the primary key, as in {key id}")
 
 // adviseKeyless looks for a key among the columns. A wrong key would make rows replace each other, so it takes one only
-// if its name says that it identifies the row, and no row of the sample would be lost.
+// if its name is that of an identifier, and no row of the sample would be lost.
 func (a *advisor) adviseKeyless(ctx context.Context) error {
 	if a.hasEvents() {
 		return errEventsNeedKey
@@ -251,6 +256,7 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 		a.keepAll()
 		return nil
 	}
+	a.noteInnerRows()
 	subject := path.Base(a.match.Name)
 	p := profileOf(a.sample)
 	hasTitle := a.skipTitle(ctx, subject)
@@ -284,13 +290,34 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 	a.note("No column is clearly the key in %s.", a.describeSample())
 	a.keepAll()
 	a.noteCandidates("Candidates", p.candidates(subject, nil))
-	if condition := p.deleteCondition(); condition != "" {
+	if a.sample.IsOfDMS {
+		a.note("The files are named as AWS DMS names them. For a table of the current rows, run init again with the option key.")
+	} else if condition := p.deleteCondition(); condition != "" {
 		a.note("The rows look like a change log. For a table of the current rows, set the key and `delete-when: %s`.", condition)
 	}
 	if p.hasMixedParts && a.mayHaveRows() {
 		a.note("The files have different columns. If they are different tables, give each a source of its own.")
 	}
 	return a.readAsEvents(ctx)
+}
+
+// noteInnerRows names the list of objects in files that are one object each, as GeoJSON and the answers of many services are.
+func (a *advisor) noteInnerRows() {
+	if !a.sample.IsJSON || len(a.records) != len(a.sample.Parts) {
+		return
+	}
+	longest, rows := "", 1
+	fields := fieldsOf(a.records[0].Value)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		var list []map[string]jsontext.Value
+		if json.Unmarshal(fields[name], &list) == nil && len(list) > rows {
+			longest, rows = name, len(list)
+		}
+	}
+	if longest != "" {
+		a.note("The file is one object, and becomes one row. If the rows are the %s of its list %q, write them to a file of their own: jq -c %s FILE",
+			count(rows, "object"), longest, shell.Quote(".["+strconv.Quote(longest)+"][]"))
+	}
 }
 
 // adviseExports looks for a key that each dated export has once, and reports whether these are exports of the whole table.
@@ -356,6 +383,15 @@ func (a *advisor) noteCandidates(title string, list []string) {
 func (a *advisor) adviseKeyedRows(ctx context.Context) error {
 	if a.hasDeletes() {
 		return nil
+	}
+	if a.sample.IsOfDMS {
+		condition := "Op=D"
+		if columns := a.match.Options.Format.Columns; len(columns) > 0 {
+			condition = columns[0] + "=D"
+		}
+		a.options = append(a.options, option("delete-when", condition))
+		a.note("The files are named as AWS DMS names them, so %s in a change file deletes a row, and a new full load replaces the table.", condition)
+		return a.read(ctx)
 	}
 	if condition := profileOf(a.sample).deleteCondition(); condition != "" {
 		a.options = append(a.options, option("delete-when", condition))

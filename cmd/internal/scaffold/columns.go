@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"maps"
@@ -97,7 +98,19 @@ func (p profile) key(subject string) *column {
 			key = c
 		}
 	}
-	return key
+	return cmp.Or(key, p.onlyIdentifier())
+}
+
+// onlyIdentifier returns the column that is unique and named like an identifier, unless there are none or several.
+func (p profile) onlyIdentifier() *column {
+	isOther := func(c *column) bool {
+		return c.isNested || len(c.values) < p.rows || !identifierName().MatchString(c.name)
+	}
+	unique := slices.DeleteFunc(slices.Clone(p.columns), isOther)
+	if len(unique) != 1 || p.rows < 3 { // two different values are no evidence
+		return nil
+	}
+	return unique[0]
 }
 
 // countNamed returns the number of columns that have a name in the header.
@@ -153,7 +166,7 @@ func (p profile) candidates(subject string, chosen *column) []string {
 }
 
 var (
-	identifierName = lazy.Regexp(`(?i:(^|[^a-z])(id|uuid|guid|key|no|number|code|sku|email)\.?$)|[a-z]I[dD]$`)
+	identifierName = lazy.Regexp(`(?i:(^|[^a-z])(id|uuid|guid|key|no|number|code|sku|email|isbn|iata|icao|fips|zip|zipcode|geoid)\.?$)|[a-z](I[dD]|Key|Code|Number)$`)
 	idSuffix       = lazy.Regexp(`(uuid|guid|id)$`)
 	notLetter      = lazy.Regexp(`\PL`)
 	separator      = lazy.Regexp(`[ _-]`)

@@ -90,7 +90,7 @@ func (c *ConditionCheck) See(r *Result) {
 // Report tells what the rows so far have shown, and forgets it. A column that this input lacks is only a warning, because
 // other inputs may have it; see Markers.
 func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
-	if c.hasRows && !c.hasMarker {
+	if c.hasRows && !c.hasMarker && !rules.IsFullLoad {
 		warn(rules.NoMarker() + "; the first row has " + List(c.columns))
 	}
 	if c.otherCase != nil && !c.hasDeletes {

@@ -36,6 +36,11 @@ type Findings struct {
 	hasEarlyDelete bool   // a delete with a plain key came before the rows that could show keyColumn
 
 	markers Markers
+	facts   Facts
+
+	hasFormerSchemas bool // see SetFormerSchemas
+
+	earlierColumns [][]string // see SetEarlierColumns
 
 	storedValues iter.Seq2[[]byte, error]
 
@@ -164,4 +169,21 @@ func (f *Findings) CheckDeletes() error {
 		return option.Errorf("there are only deletes so far, and no row shows whether their keys are a column of {drop}; add an input with rows first")
 	}
 	return nil
+}
+
+// SetEarlierColumns says which names the columns of files without a header have had in the topic; see rows.CSV.EarlierColumns.
+func SetEarlierColumns(f *Findings, lists [][]string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.earlierColumns = lists
+}
+
+// EarlierColumns returns what SetEarlierColumns has set. f may be nil.
+func EarlierColumns(f *Findings) [][]string {
+	if f == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.earlierColumns
 }

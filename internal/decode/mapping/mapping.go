@@ -24,6 +24,7 @@ type Rules struct {
 	TimeFormat string
 	Unit       *eventtime.TopicUnit // of event times that are numbers; nil: the input has its own
 	DeleteWhen []Condition
+	IsFullLoad bool // the rows come before the changes, and need not have the columns of DeleteWhen
 	Constants  []Constant
 
 	// HasCells says that rows are those of a CSV file, in which a text can stand for null. NullText has the texts that do.

@@ -28,6 +28,9 @@ type CSV struct {
 	Warn            func(string)
 	Unsure          func(string) // is told by OpenCSV why it may have taken the wrong line for the header; may be nil
 
+	// EarlierColumns has what Columns were before some were added, shortest first. A narrow file gets the names that it was written with.
+	EarlierColumns [][]string
+
 	MayBeNarrow func(columns int) bool // with IsFirstOptional: such a file may have only so many of Columns; may be nil
 }
 
@@ -158,7 +161,7 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 	return false
 }
 
-const appendColumn = "if a column was added to the table, append its name to {columns}"
+const appendColumn = "if a column was added to the table, add its name to {columns}, in the place that it has in the table"
 
 func (t *table) wrongWidth(cells int) error {
 	switch {

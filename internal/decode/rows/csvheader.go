@@ -215,7 +215,11 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 				names[0], len(h.cells), len(names)-1)
 		}
 		lacking = f.lackingColumns(h)
-		if f.lacksOperation(h, lacking) {
+		hasOperation := !f.lacksOperation(h, lacking)
+		if earlier := f.earlierNames(len(names) - lacking); lacking > 0 && earlier != nil {
+			names, lacking = earlier, 0
+		}
+		if !hasOperation {
 			f.Warn(fmt.Sprintf("the rows have one cell less than --columns names, and are read without %q, as a full load of AWS DMS", names[0]))
 			names = names[1:]
 		}
@@ -317,6 +321,22 @@ func (f *csvFile) lackingColumns(h *candidate) int {
 		return 0
 	}
 	return len(f.Columns) - columns
+}
+
+// earlierNames returns the names of a narrow file with so many columns, or nil if these are the first of Columns. A name that Columns no
+// longer has was corrected, so only a name in another place shows that a column was added before it.
+func (f *csvFile) earlierNames(columns int) []string {
+	at := slices.IndexFunc(f.EarlierColumns, func(list []string) bool { return len(list) >= columns })
+	if at < 0 || len(f.EarlierColumns[at]) >= len(f.Columns) {
+		return nil
+	}
+	names := f.EarlierColumns[at][:columns]
+	for i, name := range names {
+		if now := slices.Index(f.Columns, name); now >= 0 && now != i {
+			return names
+		}
+	}
+	return nil
 }
 
 // beginsAlike reports whether the first rows all have an operation if the very first one has. Otherwise that letter is a value.

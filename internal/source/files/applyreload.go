@@ -13,7 +13,7 @@ func (e *execution) applyReload(ctx, working context.Context, r *reload) error {
 	e.raise(r.doubt)
 	e.width = 0
 	settings := e.snapshotSettings(ctx)
-	settings.AllowMassDelete = true
+	settings.AllowMassDelete, settings.AllowEmpty = true, r.isNew
 	settings.IsOld = !r.isNew
 	settings.CheckRepeated = func(int64, int64) error { return nil }
 	settings.CheckCurrent = func(context.Context) error { return e.checkLoadIsCurrent(ctx) }

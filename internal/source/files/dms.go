@@ -15,10 +15,13 @@ import (
 //	stock/20251231-100000000.csv
 //	stock/01/01/2026/20260101-100000000.csv   see DatePartitionSequence and DatePartitionDelimiter
 //
+// Qlik Replicate, from which DMS descends, also writes LOAD_1_00000001.csv and LOAD00001.csv.
+//
 // By their paths, the changes would come before the full load, and January before December.
 
 var (
-	fullLoadName   = lazy.Regexp(`^(SEGMENT[0-9A-Z]+_)?LOAD[0-9A-F]{8}\.`)
+	fullLoadName   = lazy.Regexp(`^(SEGMENT[0-9A-Z]+_)?LOAD(_[0-9]+_)?([0-9A-F]{8}|[0-9]{5})\.`)
+	firstPartName  = lazy.Regexp(`LOAD(_[0-9]+_)?0+1\.`)
 	changeFileName = lazy.Regexp(`^20[0-9]{6}-[0-9]{9,10}\.`)
 )
 
@@ -29,6 +32,12 @@ func (f *File) isFullLoad() bool {
 func (f *File) isChangeFile() bool {
 	return strings.HasPrefix(f.Base(), "20") && changeFileName().MatchString(f.Base())
 }
+
+// isFirstPart reports whether a file begins a full load, or that of a partition.
+func (f *File) isFirstPart() bool { return f.isFullLoad() && firstPartName().MatchString(f.Base()) }
+
+// isOfDMS reports whether a file has the name of a full load or of a change file of AWS DMS.
+func (f *File) isOfDMS() bool { return f.isFullLoad() || f.isChangeFile() }
 
 // home returns the folder of a file without the archives in it.
 func (f *File) home() string {

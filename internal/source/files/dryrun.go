@@ -97,6 +97,7 @@ func (r *dryRun) tryFiles(ctx context.Context, in Found) error {
 			return err
 		}
 	}
+	r.raise(p.openingDoubt)
 	r.raise(p.doubts...)
 	if len(adding) == 0 && p.reload == nil {
 		return r.tryOptions(ctx, in.Files)

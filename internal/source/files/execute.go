@@ -85,6 +85,7 @@ type execution struct {
 
 // prepare commits what comes before the rows of the files to add.
 func (e *execution) prepare(ctx, working context.Context) error {
+	e.raise(e.plan.openingDoubt)
 	for _, sources := range [][]manifest.Source{e.plan.opening, e.plan.aliases} {
 		if len(sources) == 0 {
 			continue
@@ -227,7 +228,7 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			}
 			err = cmp.Or(e.raceBehind(ctx, f, cursor, result, err), err)
 			err = e.explain(&e.plan.steps[i], f.blame(err))
-			if isSplit := e.whole != nil; e.listing.isSet && !isSplit {
+			if isSplit := e.whole != nil; e.listing.isSet && !isSplit && e.Env.ResyncOf == nil {
 				err = withLeftOver(err, e.listing.Files, i, messagesBefore, isTracked)
 			}
 			return err
@@ -239,6 +240,11 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 		if result.Lacks > 0 && e.wasReadByOthers(ctx, cursor, result) {
 			e.Result.Lacks -= result.Lacks
 			result.Lacks = 0
+		}
+		if !f.isCounted {
+			if err := e.checkCountOfFile(ctx, e.plan.steps[i].file, result); err != nil {
+				return err
+			}
 		}
 		e.warnOf(f, result)
 		if d := e.doubtIfShrunk(f, result.Lacks, result.Waits); isTracked && d.Kind != "" {

@@ -71,7 +71,13 @@ func (t *target) fileGaps(ctx context.Context, in Found, hasKey bool) (source.Ga
 	if err != nil {
 		return gaps, err
 	}
-	gaps.Notes, err = forgottenLoads(set, known, t.Saved.Memory)
+	if gaps.Notes, err = forgottenLoads(set, known, t.Saved.Memory); err != nil {
+		return gaps, err
+	}
+	_, wasEmptied, err := inv.stored.get(set.emptied())
+	if wasEmptied { // the resync deals with that TRUNCATE, and the next one gets a doubt of its own
+		gaps.Notes = append(gaps.Notes, manifest.Source{Name: set.emptied()})
+	}
 	return gaps, err
 }
 

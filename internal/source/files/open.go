@@ -51,7 +51,7 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	if f.stream != nil {
 		t.ReadOnlyOnce(&s)
 	}
-	s.Format.IsFullLoad, s.Format.IsReplay = f.isFullLoad(), f.isReplayed
+	s.Format.IsFullLoad, s.Format.IsChangeFile, s.Format.IsReplay = f.isFullLoad(), f.isChangeFile(), f.isReplayed
 	for _, text := range choice.Warnings {
 		warn(text)
 	}

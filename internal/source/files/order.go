@@ -76,8 +76,9 @@ func shapeOf(name string) string {
 }
 
 var (
-	numberColumn = lazy.Regexp(`=[0-9]{1,20}/`)
-	digits       = lazy.Regexp(`[0-9]+`)
+	formerLoadName = lazy.Regexp(`^LOAD[0-9A-F]{8}\.`)
+	numberColumn   = lazy.Regexp(`=[0-9]{1,20}/`)
+	digits         = lazy.Regexp(`[0-9]+`)
 
 	// isoDate matches a date that begins with its year, so that such names sort by time.
 	isoDate = lazy.Regexp(`(^|[^0-9])20[0-9]{2}([-_/.]|/month=)?(0[1-9]|1[0-2])([-_/.]|/day=)?[0-3][0-9]`)
@@ -198,7 +199,7 @@ func inFormerOrder(files []*File) (sorted []*File) {
 	sortBy(files, func(f *File) string {
 		return strings.ReplaceAll(numberColumn().ReplaceAllStringFunc(f.ID, padded), "/", "\x00")
 	})
-	isLoad := func(f *File) bool { return f.isFullLoad() && strings.HasPrefix(f.Base(), "LOAD") }
+	isLoad := func(f *File) bool { return formerLoadName().MatchString(f.Base()) }
 	loads := make(map[string][]*File)
 	for _, f := range files {
 		if isLoad(f) {

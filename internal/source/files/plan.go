@@ -21,7 +21,10 @@ type plan struct {
 	// set is "" if the files are not tracked one by one. Then all files are added, and only steps is set.
 	set setName
 
-	opening []manifest.Source // makes the source a set, unless it is one already
+	// opening makes the source a set, unless it is one already. It also stores what openingDoubt is about, which can be zero.
+	opening      []manifest.Source
+	openingDoubt manifest.Doubt
+
 	aliases []manifest.Source // of new files; see identity.go
 
 	// steps has one step for each listed file, in the order of the listing. The moves among them are committed first.
@@ -90,6 +93,7 @@ type planSettings struct {
 	folder    inputFolder
 	fileOrder source.FileOrder
 	isCSV     bool // the options name that format
+	isOfSync  bool // the listing has all files of a lasting source
 
 	topic         string
 	last          segments.Position // of the topic
@@ -102,7 +106,7 @@ type planSettings struct {
 // planSettings returns those of the import.
 func (t *target) planSettings() planSettings {
 	s := planSettings{
-		folder: t.job().inputFolder(), fileOrder: t.FileOrder, isCSV: t.Format.Name == "csv",
+		folder: t.job().inputFolder(), fileOrder: t.FileOrder, isCSV: t.Format.Name == "csv", isOfSync: t.From != "",
 		topic: t.Topic.Name(), last: t.Latest.Last, isEventTable: t.Latest.IsEventTable(),
 		mergesColumns: t.Latest.Settings.Fold == manifest.FoldPartial,
 		hasKeys:       t.Format.Key != "" || len(t.Saved.Ways) > 0,
@@ -211,6 +215,10 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	}
 	if p.refusal != nil {
 		return p.plan, nil
+	}
+	p.skipLeftOvers(pending)
+	if err := p.doubtIfEmptied(pending); err != nil {
+		return nil, err
 	}
 
 	// Find out where their order is in doubt.

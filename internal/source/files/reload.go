@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
@@ -115,12 +114,10 @@ func comparePart(probe probe, f *File, counted, stored manifest.Source) (partSta
 	return state, err
 }
 
-// isFirstPart reports whether a file begins a full load, or that of a partition.
-func (f *File) isFirstPart() bool { return strings.Contains(f.Base(), "LOAD00000001.") }
-
 // listedLoad is the full load that a listing has, compared with the one that the topic has read.
 type listedLoad struct {
 	*planner
+	firsts firstParts
 	parts  []*step
 	states map[*step]partState
 }
@@ -131,12 +128,13 @@ func (p *planner) planReload() error {
 	if !hasPendingPart || !p.hasKeys { // rows without keys replace nothing
 		return nil
 	}
-	load := listedLoad{planner: p, states: make(map[*step]partState)}
+	firsts := p.pendingFirstParts()
+	load := listedLoad{planner: p, firsts: firsts, states: make(map[*step]partState)}
 	for i := range p.steps {
 		s := &p.steps[i]
 		k := p.full.listed[s.file]
 		isOfOldLoad := k != nil && k.IsSuperseded && s.isUpToDate
-		if !s.file.isFullLoad() || isOfOldLoad {
+		if !s.file.isFullLoad() || isOfOldLoad || firsts.replaces(s.file) != nil {
 			continue
 		}
 		state, err := p.partStateOf(s)
@@ -168,6 +166,7 @@ func (l listedLoad) decide() *reload {
 		return nil // these files are not the whole table
 	}
 	oldParts, hasChanges, hasAllFiles := 0, false, true
+	hadOtherFormat := false
 	for _, d := range l.full.deliveries {
 		if !d.matters() {
 			continue
@@ -176,6 +175,7 @@ func (l listedLoad) decide() *reload {
 		hasAllFiles = hasAllFiles && d.isListed()
 		if d.first.isFullLoad() {
 			oldParts++
+			hadOtherFormat = hadOtherFormat || l.firsts.hasOtherFormat(l.folder.standIn(d.first.ID))
 		}
 	}
 	has := func(state partState) bool {
@@ -191,8 +191,13 @@ func (l listedLoad) decide() *reload {
 	wasOverwritten := has(partReplaced)
 	// A part has more rows, although DMS had finished it, since changes or further parts came after it.
 	grewAfterItsLoad := has(partGrown) && (hasChanges || (beginsAnew && oldParts > 1))
-	// The parts have new paths, and the topic has had a load and its changes before.
-	isSecondLoad := isAllNew && hasChanges && oldParts > 0
+	// The parts have new paths, and the topic has had a load before: with its changes, or in the same folder and another format.
+	isSecondLoad := isAllNew && oldParts > 0 && (hasChanges || hadOtherFormat)
+	// The load is new, and DMS has written it after changes that the topic has.
+	followsChanges := isAllNew && slices.ContainsFunc(l.listing, func(f *File) bool {
+		k := l.full.listed[f]
+		return k != nil && !k.IsSuperseded && f.isChangeFile() && l.firsts.replaces(f) != nil
+	})
 	// The load, or a part of it, comes after its changes.
 	comesLate := has(partNew) && hasChanges && (hasAllFiles || isAllNew)
 	// The load was written again with the same rows, and files are gone.
@@ -201,7 +206,7 @@ func (l listedLoad) decide() *reload {
 	const lostChanges = "%s has replaced the rows of files that are gone, and that may have been newer"
 	r := &reload{parts: slices.Clone(l.parts)}
 	switch {
-	case wasOverwritten, grewAfterItsLoad, isSecondLoad:
+	case wasOverwritten, grewAfterItsLoad, isSecondLoad, followsChanges:
 		if beginsAnew {
 			r.parts = slices.DeleteFunc(r.parts, wasFiledAway)
 		}
@@ -236,7 +241,13 @@ func (l listedLoad) replace(r *reload) {
 	r.isNew = !isCorrection
 	for _, f := range l.listing {
 		k := l.full.listed[f]
-		if k == nil || k.IsSuperseded || !f.isChangeFile() {
+		if k == nil || k.IsSuperseded {
+			continue
+		}
+		if f.isFullLoad() && l.firsts.replaces(f) != nil {
+			r.doubt = leftOverDoubt(f, first)
+		}
+		if !f.isChangeFile() {
 			continue
 		}
 		written := f.modified
@@ -250,7 +261,7 @@ func (l listedLoad) replace(r *reload) {
 			r.changes = append(r.changes, f)
 			r.setDoubt("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
 		case !routeOf(f).isArchived:
-			r.setDoubt("%s was taken for a new full load, so %s and the other files from before it no longer count; if that is right, remove them", first.Name, f.Name)
+			r.doubt = leftOverDoubt(f, first)
 		}
 	}
 	for _, s := range slices.Backward(r.parts) {
@@ -389,45 +400,4 @@ func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPat
 		}
 	}
 	return listed
-}
-
-// copyTime is how much earlier than its full load a change file may have been written, if the folder is a copy.
-const copyTime = time.Hour
-
-// strayFile is a file that does not seem to belong to the full load that it is added after.
-type strayFile struct {
-	file    *File
-	reason  string
-	isOlder bool // otherwise it is not known which of the two is older
-}
-
-// leftOversOfDMS returns those of some files that do not seem to belong to their full load. The load is among the files, or in applied.
-func leftOversOfDMS(files, applied []*File) (found []strayFile) {
-	parts := make(map[string]*File)
-	firsts := make(map[string]*File) // by their folders
-	for i, f := range slices.Concat(applied, files) {
-		if f.isFullLoad() {
-			other, first := parts[f.home()+f.Base()], firsts[f.home()]
-			switch {
-			case other != nil && other.Size != f.Size:
-				found = append(found, strayFile{f, fmt.Sprintf("%s and %s are of different full loads; remove the files of the older one", other.Name, f.Name), false})
-			case f.isFirstPart() && !routeOf(f).isArchived:
-				firsts[f.home()] = f
-			case i >= len(applied) && first != nil && first.modified.Sub(f.modified) > copyTime:
-				found = append(found, strayFile{f, olderPart(f, first), true})
-			}
-			parts[f.home()+f.Base()] = f
-		}
-		if len(firsts) == 0 || !f.isChangeFile() {
-			continue
-		}
-		for folder := range foldersOf(f.home()) {
-			if load := firsts[folder]; load != nil && load.modified.Sub(f.modified) > copyTime && f.writtenAt().Before(load.modified) {
-				reason := fmt.Sprintf("%s is older than the full load %s, and was added after it; remove the files from before that load", f.Name, load.Name)
-				found = append(found, strayFile{f, reason, true})
-				break
-			}
-		}
-	}
-	return found
 }

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
@@ -28,8 +29,13 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		exports := j.groupExports(found, func(b exportBounds) (string, string) { return b.byDate, b.byDate })
 		files = exports[len(exports)-1].files
 	}
+	all := len(files)
+	sample.IsOfDMS = !slices.ContainsFunc(files, func(f *File) bool { return !f.isOfDMS() })
+	if sample.IsOfDMS && slices.ContainsFunc(files, (*File).isFullLoad) { // only there is each key once
+		files = slices.DeleteFunc(slices.Clone(files), (*File).isChangeFile)
+	}
 	picked := pickEvenly(files, maxSampledFiles)
-	sample.IsPartial = len(picked) < len(files)
+	sample.IsPartial = len(picked) < all
 	areDated := true
 	for _, f := range picked {
 		in, err := f.open(ctx)

@@ -87,6 +87,9 @@ func (t *target) applySnapshot(ctx, working context.Context, files []*File, sett
 	t.Add(&result.Result)
 	t.Result.Deleted = result.Deleted
 	if err == nil {
+		err = t.checkCount(ctx, files, result.Rows+result.Skipped+result.Rejected)
+	}
+	if err == nil {
 		t.warnOf(current, &result.Result)
 		return result, nil
 	}

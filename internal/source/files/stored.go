@@ -43,6 +43,7 @@ func (s setName) forgotten(id string) hidden.Record[forgottenLoad] {
 // These records are numbers, which are their revisions.
 func (s setName) width() string   { return hidden.Text("width:" + string(s)).Name() }
 func (s setName) loads() string   { return hidden.Text("loads:" + string(s)).Name() }
+func (s setName) emptied() string { return hidden.Text("emptied:" + string(s)).Name() }
 func (s setName) success() string { return hidden.Text("success:" + string(s)).Name() }
 
 func loadRecord[T any](r hidden.Record[T], stored storedSources) (hidden.Value[T], error) {

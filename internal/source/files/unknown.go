@@ -22,9 +22,8 @@ var extensions = lazy.Regexp(`(\.[A-Za-z][A-Za-z0-9]*)+$`)
 // namesTellOrder reports whether the paths of two files show that first is the older one.
 func namesTellOrder(first, second *File) bool {
 	x, y := routeOf(first), routeOf(second)
-	isOfDMS := func(f *File) bool { return f.isChangeFile() || f.isFullLoad() }
 	switch {
-	case isOfDMS(first), isOfDMS(second), x.isArchived && !y.isArchived:
+	case first.isFullLoad(), first.isOfDMS() && second.isOfDMS(), x.isArchived && !y.isArchived:
 		return true
 	case haveAmbiguousTimes(x.rest, y.rest):
 		return false

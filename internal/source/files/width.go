@@ -1,7 +1,8 @@
 package files
 
-// CSV files of DMS have no header by default. After ADD COLUMN, the older files lack the last of the columns that the options
-// name. After DROP COLUMN the newer files lack one, too, but it can be any, and their cells would get wrong names. So a file may
+// CSV files of DMS have no header by default. After ADD COLUMN, the older files lack some of the columns that the options
+// name: those that the topic was not read with before, or else the last ones.
+// After DROP COLUMN the newer files lack one, too, but it can be any, and their cells would get wrong names. So a file may
 // be narrower than the columns, but never narrower than a file before it. The Lines of a source keep the greatest width.
 
 // width is the greatest number of columns that the files of a set have had.
@@ -12,7 +13,7 @@ type width struct {
 
 // mayBeNarrow returns format.Settings.MayBeNarrow for a file.
 func (t *target) mayBeNarrow(f *File) func(columns int) bool {
-	if !f.isChangeFile() && !f.isFullLoad() {
+	if !f.isOfDMS() {
 		return nil
 	}
 	return func(columns int) bool {
@@ -40,8 +41,7 @@ func (p *planner) loadWidth(pending []*step) (width, error) {
 	}
 	first := pending[0]
 	isCSV := p.isCSV || first.file.format() == "csv"
-	isOfDMS := first.file.isChangeFile() || first.file.isFullLoad()
-	if !isCSV || !isOfDMS {
+	if !isCSV || !first.file.isOfDMS() {
 		return width{}, nil
 	}
 	stored, isKnown, err := p.inv.stored.get(p.set.width())

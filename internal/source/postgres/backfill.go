@@ -152,6 +152,9 @@ func (t splits) Import(ctx context.Context, to *source.Import, s source.Split) e
 	if planned.System != t.feed.identity.System || !hasSameRows(&planned.Table, &t.current.PostgresTable) {
 		return fmt.Errorf("%w: %s was altered", source.ErrSplitChanged, t.definition.Name)
 	}
+	if err := t.feed.conn.CheckReached(ctx, planned.Position); err != nil {
+		return classify(err)
+	}
 	settings, err := to.LogSettings(ctx, to.Format)
 	if err != nil {
 		return err

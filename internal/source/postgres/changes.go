@@ -164,7 +164,7 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 		return r.addMove(ctx, oldKey, omission)
 	}
 	if oldKey != nil {
-		if err := r.add(ctx, oldKey, nil, nil); err != nil {
+		if err := r.addDelete(ctx, oldKey); err != nil {
 			return err
 		}
 	}

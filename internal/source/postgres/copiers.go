@@ -24,7 +24,7 @@ func newCopiers() *copiers {
 // enter waits for a connection, and makes it read a snapshot that holder has exported, or the current state if s is nil. The caller gives
 // it back with leave.
 func (c *copiers) enter(ctx context.Context, holder *server.Conn, s *server.Snapshot) (*server.Conn, error) {
-	for {
+	for try := 1; ; try++ {
 		conn, isNew, err := c.take(ctx, holder)
 		if err != nil {
 			return nil, err
@@ -38,7 +38,8 @@ func (c *copiers) enter(ctx context.Context, holder *server.Conn, s *server.Snap
 			return conn, nil
 		}
 		c.discard(conn)
-		if isNew { // an idle one may have been cut
+		mayReachServer := errors.Is(err, server.ErrOtherServer) && try < server.MaxOtherServers
+		if isNew && !mayReachServer { // an idle one may have been cut
 			return nil, err
 		}
 	}

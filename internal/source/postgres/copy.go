@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -125,19 +124,6 @@ func (r *importer) copiedAt() manifest.LSN {
 		return r.cursor.Position
 	}
 	return r.feed.window.end
-}
-
-// isErased reports whether the row with r.key, which the topic lacks, is one that was erased. It is a new one if the database had
-// deleted the key by then. Otherwise it is the same, unless the log has missed a delete and an insert.
-func (r *importer) isErased(ctx context.Context) (bool, error) {
-	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), r.key)
-	if !isErased || erasure.WasDeleted {
-		return false, err
-	}
-	if r.plan.gap != "" || r.start.HasDoubt(manifest.DoubtLogGap) {
-		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a repair has left out rows of erased keys, which the database may have written again while changes were missed")
-	}
-	return true, nil
 }
 
 // mayBeStoredOtherwise reports whether a row without a key that a comparison has not found may be in the topic with other values. That is

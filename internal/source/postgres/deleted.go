@@ -15,9 +15,6 @@ import (
 
 // sweepFor is sweep for a table with a key and so many rows, which has lost at most so many of the keys that the topic has. If they are few, it needs no sort.
 func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
-	if most == 0 {
-		return nil
-	}
 	if most < 0 || r.feed.decoder != nil {
 		return r.sweep(ctx)
 	}

@@ -57,6 +57,8 @@ type Driver struct{}
 
 const methodOption, publicationOption, tableOption, slotOption = "method", "publication", "table", "slot"
 
+const inheritedOption, includeInherited, omitInherited = "inherited-rows", "include", "omit"
+
 // The methods.
 const byReplication, bySelect = "replication", "select"
 
@@ -83,6 +85,7 @@ func (Driver) Definitions() []source.Definition {
 		{Name: methodOption, Group: group, Default: byReplication, Usage: "how changes are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
 		{Name: publicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
 		{Name: tableOption, Group: group, Default: "all published tables; with select, all tables", Usage: "table to read, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
+		{Name: inheritedOption, Group: group, Default: includeInherited, Usage: "rows of tables that inherit from a table: include, which needs the method select, or omit"},
 		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
 	}
 }
@@ -116,6 +119,7 @@ type target struct {
 	method            string
 	publication, slot string
 	tables            string // a name or a pattern
+	omitsInherited    bool
 }
 
 func parse(o *source.Options) (t target, err error) {
@@ -126,6 +130,11 @@ func parse(o *source.Options) (t target, err error) {
 	if t.method != byReplication && t.method != bySelect {
 		return t, source.Usagef("{method} is %q, want replication or select", t.method)
 	}
+	inherited := cmp.Or(o.Value(inheritedOption), includeInherited)
+	if inherited != includeInherited && inherited != omitInherited {
+		return t, source.Usagef("{inherited-rows} is %q, want include or omit", inherited)
+	}
+	t.omitsInherited = inherited == omitInherited
 	t.publication = o.Value(publicationOption)
 	t.slot = cmp.Or(o.Value(slotOption), defaultSlot(t.address.Database(), t.publication))
 	if !slotName().MatchString(t.slot) {
@@ -190,7 +199,7 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	var siblings []*table
 	for _, name := range all {
 		if pattern.MatchString(name) {
-			one := &table{feed: f, isNamed: name == t.tables, givenDrop: o.Format.Drop}
+			one := &table{feed: f, isNamed: name == t.tables, givenDrop: o.Format.Drop, omitsInherited: t.omitsInherited}
 			one.define(f.catalog.Tables[name])
 			siblings = append(siblings, one)
 		}

@@ -84,7 +84,7 @@ func (f *feed) Follow(ctx context.Context, o source.Options, m *manifest.Manifes
 	if err != nil {
 		return nil, err
 	}
-	t := &table{feed: f, isNamed: !names.IsPattern(options.tables), givenDrop: o.Format.Drop, former: &former{name: m.Name}}
+	t := &table{feed: f, isNamed: !names.IsPattern(options.tables), givenDrop: o.Format.Drop, omitsInherited: options.omitsInherited, former: &former{name: m.Name}}
 	stored := definitionOf(c)
 	switch {
 	case stored != nil:

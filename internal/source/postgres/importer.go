@@ -23,6 +23,8 @@ import (
 // Nobody may see half of that. A small import is therefore one commit. Any other is one transaction of the topic, which stays open
 // through kills and across cycles, until an import reaches the end of its window with nothing left to copy.
 type importer struct {
+	endedErasures []segments.Digest // see erased.go
+
 	appender.NoCursor
 	*table
 	to   *source.Import
@@ -68,9 +70,10 @@ type importer struct {
 
 // mark is what the next commit stores.
 type mark struct {
-	cursor     *manifest.Postgres // nil: there is nothing to commit
-	isComplete bool
-	latentGaps manifest.LatentGaps
+	cursor        *manifest.Postgres // nil: there is nothing to commit
+	isComplete    bool
+	latentGaps    manifest.LatentGaps
+	endedErasures []segments.Digest
 }
 
 // loadState reads the state of the topic. An import cannot go on behind another writer, since what it has compared may have changed.
@@ -211,10 +214,11 @@ func (r *importer) add(ctx context.Context, key, value []byte, omission *format.
 	return r.take(ctx, append(r.messages[:0], r.messageOf(key, value)), omission)
 }
 
-// addDelete adds a delete of the stream. One under a row filter may stand for an update that hides the row.
+// addDelete adds the delete of a row that the table no longer has. One under a row filter may stand for an update that hides the row, and
+// one that clears the topic for a row that is copied next.
 func (r *importer) addDelete(ctx context.Context, key []byte) error {
 	m := r.messageOf(key, nil)
-	if !r.definition.HasFilter() {
+	if !r.definition.HasFilter() && !r.cursor.Copy.Clears {
 		m.Producer = segments.Some(primarykey.Deleter)
 	}
 	return r.take(ctx, append(r.messages[:0], m), nil)
@@ -251,7 +255,11 @@ func (r *importer) take(ctx context.Context, messages []segments.Message, omissi
 	}
 	r.state.isOpen = r.usesTxn
 	r.bytes += int64(len(messages[len(messages)-1].Value))
-	return r.run.Take(ctx, rec)
+	err := r.run.Take(ctx, rec) // it may commit the earlier messages, and their mark must lack these
+	for i := 0; err == nil && r.start.ErasedIn > 0 && i < len(messages); i++ {
+		err = r.endErasure(ctx, &messages[i])
+	}
+	return err
 }
 
 // event returns the kind of event that makes a row replace the older one under every fold. For fold=partial that takes a look at the
@@ -263,9 +271,13 @@ func (r *importer) event() format.EventKind {
 	return format.OtherEvent
 }
 
+func (r *importer) mark() mark {
+	return mark{r.cursor.Clone(), r.isComplete, r.latentGaps, slices.Clip(r.endedErasures)}
+}
+
 func (r *importer) Mark() {
 	if r.hasWork() {
-		r.marked = mark{r.cursor.Clone(), r.isComplete, r.latentGaps}
+		r.marked = r.mark()
 	}
 }
 
@@ -275,12 +287,12 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	}
 	to.Postgres = r.marked.cursor
 	to.Postgres.Turn = r.turn + 1
-	to.LatentGaps = r.marked.latentGaps
-	if r.usesTxn {
+	to.LatentGaps, to.EndedErasures = r.marked.latentGaps, r.marked.endedErasures
+	if r.usesTxn || len(to.EndedErasures) > 0 {
 		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
 	}
-	if r.plan.comparesAll && !r.state.keepsFirst && (r.state.hasLostValue || r.feed.method == bySelect) {
-		to.Settles = r.start.SettledBy(repairs.Report{Job: repairs.Comparison})
+	if r.plan.comparesAll && (r.state.hasLostValue || r.feed.method == bySelect) {
+		to.Settles = r.start.SettledBy(repairs.Report{Job: repairs.Comparison, KeptRows: r.state.keepsFirst})
 	}
 	if r.marked.isComplete {
 		to.ConsistentAt = r.feed.window.end.String()

@@ -149,6 +149,11 @@ func appendObject(dst []byte, fields []field, row []pgoutput.Value) []byte {
 			dst = f.typ.AppendJSON(dst, row[f.at].Text)
 		}
 	}
+	return closeObject(dst, from)
+}
+
+// closeObject makes an object of the members from an offset on, each of which begins with a comma.
+func closeObject(dst []byte, from int) []byte {
 	if len(dst) == from {
 		return append(dst, "{}"...)
 	}
@@ -176,11 +181,16 @@ func (l *layout) hasKey(row []pgoutput.Value) bool {
 
 // appendKey adds the key of a row that has one. The result is not nil.
 func (l *layout) appendKey(dst []byte, row []pgoutput.Value) []byte {
-	if len(l.key) > 1 {
-		return appendObject(dst, l.key, row)
-	}
 	from := len(dst)
-	dst = l.key[0].typ.AppendJSON(dst, row[l.key[0].at].Text)
+	if len(l.key) > 1 {
+		for i := range l.key {
+			if f := &l.key[i]; !row[f.at].IsUnsent {
+				dst = f.typ.AppendKey(append(dst, f.member...), row[f.at].Text)
+			}
+		}
+		return closeObject(dst, from)
+	}
+	dst = l.key[0].typ.AppendKey(dst, row[l.key[0].at].Text)
 	if dst[from] != '"' {
 		return dst
 	}

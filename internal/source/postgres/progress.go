@@ -30,6 +30,7 @@ type progress struct {
 	keys   []string // of the records that were read
 	stored []byte   // the only one of them, or nil
 
+	wasOnStandby bool // the slot was on one, at the reader's address
 	hasRestarted bool // the server may have, since the last record was written
 
 	isClaimed bool   // the slot belongs to this store, although no record is known to be of these topics
@@ -45,6 +46,8 @@ type record struct {
 	// Address and Started say where the slot was last read; see reader. Release 0.4.0 writes neither.
 	Address string `json:"address,omitempty"`
 	Started string `json:"started,omitempty"`
+
+	IsOnStandby bool `json:"standby,omitzero"` // the slot is; release 0.5.0 does not write it
 
 	FormerSystem string `json:"former_system,omitempty"` // from which pg_upgrade has carried the slot over
 
@@ -140,6 +143,7 @@ func (p *progress) load(ctx context.Context, me reader) error {
 		p.keys = append(p.keys, e.Key)
 		p.stored = data
 		p.hasRestarted = p.hasRestarted || r.Started != me.started
+		p.wasOnStandby = p.wasOnStandby || (r.IsOnStandby && r.Address == me.address)
 		p.join(r)
 	}
 	p.hasRestarted = p.hasRestarted || !p.exists()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -45,8 +46,15 @@ type sqlScans struct {
 }
 
 func (s *sqlScans) enter(ctx context.Context) (err error) {
-	if s.conn == nil {
-		s.conn, err = s.feed.copiers.enter(ctx, s.feed.conn, s.feed.snapshot)
+	if s.conn != nil {
+		return nil
+	}
+	s.conn, err = s.feed.copiers.enter(ctx, s.feed.conn, s.feed.snapshot)
+	if err == nil && (s.table.UsesPolicies || s.table.IsComputed) {
+		err = s.usePolicies(ctx)
+	}
+	if err != nil {
+		s.release()
 	}
 	return err
 }
@@ -72,7 +80,15 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 		isBinary = append(isBinary, true)
 	}
 	if !s.table.LacksRowIDs {
-		return s.conn.Scan(ctx, query, isBinary, use)
+		var hasRows atomic.Bool
+		err := s.conn.Scan(ctx, query, isBinary, func(rows server.Rows, count int) error {
+			hasRows.Store(true)
+			return use(rows, count)
+		})
+		if err != nil || hasRows.Load() || after > 0 {
+			return err
+		}
+		return s.checkEmpty(ctx, part)
 	}
 	scan := s.conn.Scan
 	if s.table.IsComputed {
@@ -116,6 +132,9 @@ func (s *sqlScans) count(ctx context.Context, part catalog.Part, isCandidate, is
 		}
 		return err
 	})
+	if err == nil && n.all == 0 {
+		err = s.checkEmpty(ctx, part)
+	}
 	return n, pauseAfterDDL(err)
 }
 

@@ -39,7 +39,7 @@ func discoverSelectable(ctx context.Context, t target, o source.Options, shared 
 		if !pattern.MatchString(name) || (definition.IsView && key == nil && !isNamed) {
 			continue
 		}
-		one := &selectedTable{table: &table{feed: f.feed, isNamed: isNamed, givenDrop: o.Format.Drop}, group: f, givenKey: key}
+		one := &selectedTable{table: &table{feed: f.feed, isNamed: isNamed, givenDrop: o.Format.Drop, omitsInherited: t.omitsInherited}, group: f, givenKey: key}
 		one.define(definition.With(key, o.Format.Drop))
 		siblings = append(siblings, one.table)
 		matches = append(matches, &source.Match{Name: name, Options: o, Source: one})
@@ -120,6 +120,9 @@ func (f *selectFeed) Read(ctx context.Context, pass source.Pass) (err error) {
 		t.hasLeft = now == nil
 		if now != nil {
 			t.define(now.With(t.givenKey, t.givenDrop))
+		}
+		if now != nil && f.point.System == "" {
+			t.current.Notes = append(t.current.Notes, "each cycle fetches all rows, because the role may not call the server's WAL functions")
 		}
 	}
 	if err := f.warnOfFormerSlots(ctx); err != nil {

@@ -4,18 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -125,8 +121,9 @@ func (r *selectImporter) runPass(ctx context.Context) (err error) {
 	if !isWhole(&r.cursor) && counted.total.candidates > 0 && r.state.hasLaterRows() {
 		r.doubtLog(forEachChange, "the table was changed during its backfill, so the log may have some rows before their earlier versions")
 	}
-	hasOtherRows := r.state.hasOtherRows && r.state.cursor != nil && !r.state.cursor.Copy.IsActive // an unfinished pass leaves no point either
-	hasOtherRows = hasOtherRows || r.start.HasDoubt(manifest.DoubtRestored)
+	// Release 0.5.0 has not stored EditedIn. Its edits show only as the last point, which an unfinished pass does not leave either.
+	hasOtherRows := r.state.hasOtherRows && r.state.cursor != nil && !r.state.cursor.Copy.IsActive
+	hasOtherRows = hasOtherRows || r.start.EditedIn != 0 || r.start.HasDoubt(manifest.DoubtRestored)
 	needsAll := r.definition.Key == nil || r.definition.HasGivenKey || hasOtherRows
 	if needsAll && !isWhole(&r.cursor) && !counted.isIdle(*s) {
 		s.beginWholePass(&r.cursor, at)
@@ -161,7 +158,7 @@ func (r *selectImporter) compareAll(ctx context.Context) error {
 	job := &r.cursor.Copy
 	job.Sweeps = job.Sweeps && !r.selection.IsSpanning // the next pass does it
 	if !r.cannotResume {
-		return r.copy(ctx)
+		return r.copyAll(ctx)
 	}
 	r.scans = r.spooled
 	if r.definition.Key != nil {
@@ -169,9 +166,16 @@ func (r *selectImporter) compareAll(ctx context.Context) error {
 			return err
 		}
 	}
-	err := r.copy(ctx)
+	err := r.copyAll(ctx)
 	r.scans, r.scannedRows = r.direct, r.spooled.rows
 	return err
+}
+
+func (r *selectImporter) copyAll(ctx context.Context) error {
+	if err := r.findErasedAndGone(ctx); err != nil {
+		return err
+	}
+	return r.copy(ctx)
 }
 
 // Up to so many candidates are fetched once, and looked up in the topic. With more it is faster to read the whole topic.
@@ -200,13 +204,17 @@ func (r *selectImporter) compareCandidates(ctx context.Context, counted *census)
 		}
 	}
 	job.Parts, job.Row = nil, 0
-	switch {
-	case s.IsSpanning, r.definition.Key == nil: // the next pass sweeps, or the table is idle
+	isCounted, gone := !isResumed && s.Rows != unknownRows, s.Rows+c.absent-counted.total.all
+	if s.IsSpanning || r.definition.Key == nil || (isCounted && gone == 0) { // the next pass sweeps, or there is nothing to find
 		return nil
-	case isResumed, s.Rows == unknownRows:
+	}
+	if err := r.findErasedAndGone(ctx); err != nil {
+		return err
+	}
+	if !isCounted {
 		return r.sweep(ctx)
 	}
-	return r.sweepFor(ctx, s.Rows+c.absent-counted.total.all, counted.total.all)
+	return r.sweepFor(ctx, gone, counted.total.all)
 }
 
 // fetchIfFew makes the comparison of some candidates scan the table only once, and read only their stored rows.
@@ -232,34 +240,10 @@ func (r *selectImporter) fetchIfFew(ctx context.Context, rows region, count int6
 	return err
 }
 
-// addRewrittenRows adds the rows of erased keys that the database has written again, as a change would bring them back.
-func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
-	defer clear(r.leftOut)
-	for _, part := range r.definition.Parts {
-		if !slices.Contains(r.planned.keptParts, part.OID) {
-			continue
-		}
-		for ids := range slices.Chunk(r.leftOut[part.OID], 10_000) {
-			var list []string
-			for _, id := range ids {
-				list = append(list, fmt.Sprintf(`"(%d,%d)"`, id>>pageBits, id&(1<<pageBits-1)))
-			}
-			part.Filter = fmt.Sprintf("ctid = any('{%s}') and %s", strings.Join(list, ","), writtenSince(r.planned.newSince))
-			err := r.scan(ctx, region{parts: []catalog.Part{part}}, r.layout, func(at place, row []pgoutput.Value) error {
-				return cmp.Or(r.nextStep(ctx, false), r.addCopied(ctx, part.OID, at.row, row, rowMigrated))
-			})
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func (r *selectImporter) Mark() {
 	if r.mustSave || (r.state.isOpen && r.plan.next.Copy.IsActive) {
 		r.selection.storeIn(&r.cursor)
-		r.marked = mark{r.cursor.Clone(), r.isComplete, r.latentGaps}
+		r.marked = r.mark()
 	}
 }
 

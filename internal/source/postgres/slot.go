@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -36,6 +37,12 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
 			"the changes that the other has read", f.slot).WithHint("check that the store and the database are the right ones, or name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
+	if !slot.Exists {
+		if err := f.checkSlotServer(); err != nil {
+			return err
+		}
+	}
+	f.progress.IsOnStandby = f.conn.IsStandby()
 	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
 	if slices.ContainsFunc(f.members, isAhead) || f.progress.hasFactAfter(f.window.flushed) { // another cycle has been there since, or the server has gone back in time
 		now, err := f.conn.Identify(ctx)
@@ -64,6 +71,24 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 		f.retained = int64(f.window.end - slot.Restart)
 	}
 	return nil
+}
+
+// checkSlotServer returns a temporary error if the server lacks the slot because another server may have it. A new slot would skip the
+// changes that the other one keeps, and one of the two would then hold its log for ever. A primary that lacks the slot of a primary
+// has succeeded it, so that slot is lost.
+func (f *feed) checkSlotServer() error {
+	p := f.progress
+	isSameServer, isForced := !p.hasRestarted, f.pass.IsResync && !f.pass.IsAudit
+	if p.Through == 0 || isSameServer || isForced || (!f.conn.IsStandby() && !p.wasOnStandby) {
+		return nil
+	}
+	reached, attributes := "a standby", "primary"
+	if p.wasOnStandby {
+		reached, attributes = "a server", "standby"
+	}
+	return fmt.Errorf("%w: the address has led to %s without the replication slot %s, which another server may have. Name only that server, or add "+
+		"target_session_attrs=%s to the address. To make a new slot on this one, drop the old slot and run `compact sync FILE --resync TOPIC`",
+		failure.ErrUnreachable, reached, f.slot, attributes)
 }
 
 func (f *feed) ownsSlot() bool {

@@ -29,9 +29,10 @@ type table struct {
 	definition *catalog.Table // see define
 	current    fingerprint    // of the definition
 
-	isNamed      bool     // by the options, and not only matched by their pattern
-	givenDrop    []string // by the options
-	unknownDrops []string // columns to drop that no table of its pattern has
+	isNamed        bool     // by the options, and not only matched by their pattern
+	givenDrop      []string // by the options
+	omitsInherited bool     // likewise
+	unknownDrops   []string // columns to drop that no table of its pattern has
 
 	loaded   state // of the topic when the feed read it
 	loadErr  error
@@ -45,6 +46,7 @@ type table struct {
 
 // define sets what the catalog says of the table.
 func (t *table) define(d *catalog.Table) {
+	d = d.Inheriting(t.omitsInherited, t.feed.method == bySelect)
 	t.definition = d
 	t.current = fingerprintOf(d)
 	for _, o := range d.Omissions {

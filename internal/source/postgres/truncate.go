@@ -162,7 +162,7 @@ func (r *importer) deleteKeys(ctx context.Context, keys [][]byte) error {
 		if err := r.nextStep(ctx, false); err != nil {
 			return err
 		}
-		if err := r.add(ctx, key, nil, nil); err != nil {
+		if err := r.addDelete(ctx, key); err != nil {
 			return err
 		}
 	}
@@ -323,5 +323,5 @@ func (r *importer) deleteIfReinserted(ctx context.Context, c *change, re *reinse
 	re.err = re.read(&re.next)
 	_, key := c.keys()
 	r.checkFilled(key, nil)
-	return r.add(ctx, key, nil, nil)
+	return r.addDelete(ctx, key)
 }

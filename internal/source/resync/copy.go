@@ -20,7 +20,7 @@ type Copy struct {
 	Incomplete string
 
 	Rejected   int64 // records
-	ErasedKeys int64 // of which the source still has records
+	ErasedKeys int64 // of which the source still has records, and that have not come back
 
 	scratch *scratch
 }
@@ -50,6 +50,7 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 		return c, err
 	}
 	env.Stop, env.Doubted, env.Log = nil, nil, nil // the imports of the topic have told all that
+	env.IsAudit = true
 	r := &run{Options: Options{DryRun: true}, env: env, match: match, topic: t, hasCaughtUp: true}
 	s, err := r.newScratch(ctx, reader, &binding)
 	if err != nil {
@@ -60,7 +61,7 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 	if base.ErasedIn > 0 && !base.IsEventTable() {
 		s.env.Omit = s.sieve.omits
 	}
-	p := &plan{run: r, base: base, wanted: new(manifest.Manifest), binding: &binding, gaps: s.sieve.gaps}
+	p := &plan{run: r, base: base, wanted: new(manifest.Manifest), binding: &binding, gaps: s.sieve.gaps, isOfAudit: true}
 	if why := p.incomplete(); why != "" && !takesAny {
 		c.Incomplete = why
 		return c, nil
@@ -81,6 +82,10 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 		c.Incomplete = why
 		return c, err
 	}
-	c.Topic, c.Rejected, c.ErasedKeys = s.topic, s.rejected, int64(len(s.sieve.held))
+	if s.sieve.isUnsure || s.sieve.lostRows() > 0 {
+		c.Incomplete = "keys were erased, and the source does not tell which of their records it has sent since"
+		return c, err
+	}
+	c.Topic, c.Rejected, c.ErasedKeys = s.topic, s.rejected, s.sieve.erasedKeys()
 	return c, err
 }

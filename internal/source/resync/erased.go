@@ -163,6 +163,16 @@ func (s *sieve) hasMet(key []byte) bool {
 	return isKnown
 }
 
+// erasedKeys counts the erased keys of which all records were left out.
+func (s *sieve) erasedKeys() (n int64) {
+	for key := range s.held {
+		if !s.passed[key] {
+			n++
+		}
+	}
+	return n
+}
+
 // lostRows counts the erased keys that have got a value again, which no single record has. Their rows are missing from
 // the scratch topic.
 func (s *sieve) lostRows() (n int) {

@@ -28,6 +28,7 @@ type plan struct {
 	base, wanted *manifest.Manifest // of the topic, and of the scratch topic
 	binding      *source.Rebinding
 	gaps         source.Gaps
+	isOfAudit    bool // nothing is done with the differences
 	isRecreated  bool // the source is a log with another id than the topic has read
 	newFiles     []manifest.Source
 	hadBeginning bool // the topic has the rows of the records that the source has lost at its beginning
@@ -113,7 +114,7 @@ func (p *plan) incomplete() string {
 		return "the source no longer has " + p.gaps.Lost
 	case p.wanted.HasDoubt(manifest.DoubtBeginning):
 		return "the source no longer has its beginning, and no complete snapshot since"
-	case p.match.Options.Snapshot:
+	case p.match.Options.Snapshot, p.isOfAudit && p.base.Postgres != nil: // it has all rows that there are
 		return ""
 	case p.binding.Next.HasOthers || p.binding.HasMoved():
 		return "the topic also has rows from other inputs, or from a resync that kept them"
@@ -134,7 +135,7 @@ func (p *plan) mayLackMovedRows() bool {
 func (p *plan) risk(d ingest.Differences) string {
 	lacksBeginning := p.gaps.Lost != "" || p.wanted.HasDoubt(manifest.DoubtBeginning)
 	needsHistory := !fold.Of(p.base.Settings).IsPlain()
-	hasExpired := p.base.ValuesSince != 0
+	hasExpired := p.base.ExpiredRows() > 0
 	switch {
 	case p.gaps.HasHoles:
 		return p.incomplete() + ", so its rows may be older than those of the topic"

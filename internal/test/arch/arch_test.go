@@ -42,7 +42,7 @@ func floors(t *testing.T) (all [][]string) {
 // the rooms that may have it.
 var onlyIn = map[string][]string{
 	"github.com/apache/arrow":          {"segments", "readerlib"},
-	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "columns", "delta", "publish", "internal/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
+	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "internal/source/files/recount", "columns", "delta", "publish", "internal/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
 	"github.com/apache/iceberg-go":     {"cmd/compact-iceberg"},
 	module + "cmd/compact-iceberg":     {"cmd/compact-iceberg"},
 	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "delta", "internal/test/tabletest", "internal/test/pipelinetest"},

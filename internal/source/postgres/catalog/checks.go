@@ -11,11 +11,14 @@ import (
 
 // refusalOf returns Table.Refusal.
 func refusalOf(root *relation, leaves []*relation) string {
-	if root.HidesRows {
-		return fmt.Sprintf("row security would hide rows of %s from the snapshot. Run: ALTER ROLE %s BYPASSRLS;", root.SQLName, root.Role)
+	if root.HidesRows && !root.ShowsAll {
+		return fmt.Sprintf("row security may hide rows of %s from the snapshot. If no restrictive policy applies to the role, run: "+
+			"CREATE POLICY ledgerfold ON %[1]s FOR SELECT TO %[2]s USING (true); otherwise: ALTER ROLE %[2]s BYPASSRLS;", root.SQLName, root.Role)
 	}
 	for _, leaf := range leaves {
 		switch {
+		case leaf.IsDistributed:
+			return fmt.Sprintf("%s is a table of Citus, whose rows and changes are those of its shards; read it with the method select", leaf.SQLName)
 		case leaf.Kind == "f":
 			return fmt.Sprintf("the partition %s is a foreign table, whose changes Postgres does not log; publish the other partitions one by one", leaf.SQLName)
 		case !leaf.IsLogged:

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,8 +20,8 @@ type Omission struct {
 
 // child is a table that inherits from another one without being its partition.
 type child struct {
-	Ancestor, OID uint32
-	SQLName       string
+	Ancestor uint32
+	SQLName  string
 }
 
 const childrenQuery = `
@@ -28,7 +29,7 @@ const childrenQuery = `
 		select oid as ancestor, oid from pg_class where oid = any($1::oid[]) and relkind = 'r' and relhassubclass
 		union select ancestor, inhrelid from family join pg_inherits on inhparent = oid
 	)
-	select ancestor::int8, c.oid::int8, quote_ident(nspname) || '.' || quote_ident(relname) as sqlName
+	select ancestor::int8, quote_ident(nspname) || '.' || quote_ident(relname) as sqlName
 	from family join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace
 	where c.oid <> ancestor and relpersistence <> 't' order by c.oid`
 
@@ -61,28 +62,30 @@ func (r *reader) omissions(root *relation, t *Table) (list []Omission) {
 		list = append(list, Omission{Text: names.RowFilterNote(publication)})
 	}
 
-	var published, unpublished []string
-	for _, c := range r.children[root.OID] {
-		if r.relations[c.OID] != nil {
-			published = append(published, c.SQLName)
-		} else {
-			unpublished = append(unpublished, c.SQLName)
-		}
-	}
-	if len(unpublished) > 0 {
-		names, more := firstNames(unpublished)
-		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows of %s%s, which inherit from it and are not published. "+
-			"To replicate them as tables of their own, run: ALTER PUBLICATION %s ADD TABLE %[1]s;", names, more, publication)})
-	}
-	if len(published) > 0 {
-		how := "published"
-		if r.readsAll {
-			how = "read"
-		}
-		names, more := firstNames(published)
-		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows of %s%s, which inherit from it and are %s as tables of their own", names, more, how)})
-	}
 	return list
+}
+
+// Inheriting returns the table with or without the rows of the tables that inherit from it, which SELECT * shows. Only a query can read them
+// together: they may have other columns, and neither a key nor the storage of the parent. So with them, the table is read like a view,
+// and replication refuses it.
+func (t *Table) Inheriting(omitsRows, isQueried bool) *Table {
+	if len(t.children) == 0 {
+		return t
+	}
+	with := *t
+	names, more := firstNames(t.children)
+	switch {
+	case omitsRows:
+		note := Omission{Text: fmt.Sprintf("the table lacks the rows of %s%s, which inherit from it", names, more)}
+		with.Omissions = append(slices.Clip(t.Omissions), note)
+	case isQueried:
+		with.From, with.HasGivenKey = t.SQLName, t.Key != nil
+		with.readAsOne()
+	default:
+		with.Refusal = cmp.Or(t.Refusal, fmt.Sprintf("replication does not send the rows of %s%s as those of %s, from which they inherit. "+
+			"Read it with the method select, or add the option inherited-rows with the value omit for only its own rows", names, more, t.SQLName))
+	}
+	return &with
 }
 
 // firstNames joins the beginning of a list, and says how many more there are.

@@ -66,23 +66,27 @@ type relation struct {
 	Rows, RowBytes        int64
 	Xmin, SchemaXmin      string
 
-	Parent      uint32 // if it is a partition
-	ParentXmin  string
-	ParentAge   int32    // how many transactions ago ParentXmin was; it overflows at 2^31
-	Entry       uint32   // OID of the row that names it in the publication, or 0
-	Published   []string // its column list, or nil
-	Filter      string
-	Identity    string // d: the primary key; i: an index; f: the whole row; n: none
-	PrimaryKey  []string
-	IdentityKey []string
-	KeyIndexes  []uint32 // OIDs of the indexes of these two
-	KeyFiles    []uint32 // the same, but their files, which a change of type without a rewrite keeps; 0 for a partitioned table
-	Constraints []uint32 // the same, but those of their constraints where they have any, which REINDEX CONCURRENTLY keeps
-	IsReadable  bool
-	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
-	ShowsXmin   bool
-	HidesRows   bool
-	FilterUses  []string // columns; only with a row filter
+	Parent        uint32 // if it is a partition
+	ParentXmin    string
+	ParentAge     int32    // how many transactions ago ParentXmin was; it overflows at 2^31
+	Entry         uint32   // OID of the row that names it in the publication, or 0
+	Published     []string // its column list, or nil
+	Filter        string
+	Identity      string // d: the primary key; i: an index; f: the whole row; n: none
+	PrimaryKey    []string
+	IdentityKey   []string
+	KeyIndexes    []uint32 // OIDs of the indexes of these two
+	KeyFiles      []uint32 // the same, but their files, which a change of type without a rewrite keeps; 0 for a partitioned table
+	Constraints   []uint32 // the same, but those of their constraints where they have any, which REINDEX CONCURRENTLY keeps
+	IsReadable    bool
+	ShowsRowIDs   bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
+	ShowsXmin     bool
+	HidesRows     bool     // row security applies to the role
+	ShowsAll      bool     // its policies are certain to let the role see each row
+	IsHeap        bool     // it has the usual access method, or none
+	HasCitus      bool     // in the database
+	IsDistributed bool     // by Citus, which keeps its rows in other tables
+	FilterUses    []string // columns; only with a row filter
 }
 
 // relationsQuery has the tables that a publication covers, unlogged ones included, and their partitions. Its arguments are the OID of the
@@ -128,7 +132,12 @@ const relationsQuery = `
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
 		case when relkind <> 'v' then (has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false end as showsRowIDs,
 		case when relkind <> 'v' then has_column_privilege(c.oid, 'xmin', 'select') end as showsXmin,
-		row_security_active(c.oid) as hidesRows,
+		to_regclass('pg_catalog.pg_dist_partition') is not null as hasCitus,
+	row_security_active(c.oid) as hidesRows, relam = 0 or relam = (select oid from pg_am where amname = 'heap') as isHeap,
+	(select bool_or(polpermissive and is_true) and not bool_or(not polpermissive and not is_true)
+		from pg_policy, lateral (select polqual::text ~ '^\{CONST [^{]*:constisnull false .*:constvalue 1 \[ 1 ' as is_true) test
+		where polrelid = c.oid and polcmd in ('r', '*') and polqual is not null
+		and exists (select from unnest(polroles) role where case when role = 0 then true else pg_has_role(role, 'usage') end)) as showsAll,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
 			and strpos(%[2]s::text, ':varattno ' || attnum || ' ') > 0) as filterUses
 	from down join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace

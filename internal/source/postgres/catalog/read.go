@@ -70,6 +70,9 @@ func (r *reader) read(ctx context.Context, c *server.Conn, kinds string, describ
 	if err := r.readChildren(ctx, c); err != nil {
 		return nil, err
 	}
+	if err := r.readDistributed(ctx, c); err != nil {
+		return nil, err
+	}
 	catalog := &Catalog{Tables: make(map[string]*Table), Types: r.types.definitions()}
 	catalog.KeepsFormerRoots = r.version <= 14 && r.publication.HasAll && r.publication.IsViaRoot
 	leaves := r.leavesByRoot()
@@ -92,6 +95,7 @@ type reader struct {
 	version     int
 	timeline    string
 	publication publication
+	hasCitus    bool
 	readsAll    bool // queries take the place of the publication
 	relations   map[uint32]*relation
 	attributes  map[uint32][]attribute // by relation
@@ -145,7 +149,7 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn, kinds string
 		if p.Schemas[rel.Schema] != 0 { // then Postgres ignores a row filter
 			rel.Filter, rel.FilterUses = "", nil
 		}
-		r.relations[rel.OID] = rel
+		r.relations[rel.OID], r.hasCitus = rel, rel.HasCitus
 	}
 	attributes, err := server.Select[attribute](ctx, c, attributesQuery, server.Array(slices.Collect(maps.Keys(r.relations))))
 	if err != nil {
@@ -157,6 +161,20 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn, kinds string
 		oids = append(oids, a.Type)
 	}
 	return r.types.read(ctx, c, oids)
+}
+
+// readDistributed marks the distributed and the reference tables of Citus. Its catalog exists only where the extension does.
+func (r *reader) readDistributed(ctx context.Context, c *server.Conn) error {
+	if !r.hasCitus {
+		return nil
+	}
+	tables, err := server.Select[relation](ctx, c, "select logicalrelid::oid::int8 as oid from pg_catalog.pg_dist_partition")
+	for _, t := range tables {
+		if rel := r.relations[t.OID]; rel != nil {
+			rel.IsDistributed = true
+		}
+	}
+	return err
 }
 
 // lineage returns a relation and the partitioned tables above it, from the bottom up.
@@ -224,7 +242,10 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		t.Rows += leaf.Rows
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 	}
-	t.Omissions = r.omissions(root, t)
+	t.Omissions, t.UsesPolicies = r.omissions(root, t), root.HidesRows
+	for _, c := range r.children[root.OID] {
+		t.children = append(t.children, c.SQLName)
+	}
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
 }

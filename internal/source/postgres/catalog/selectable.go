@@ -35,15 +35,21 @@ func (r *reader) selectableTable(root *relation, leaves []*relation, definitions
 			t.Refusal = fmt.Sprintf("%s is unlogged, so a standby cannot read it", leaf.SQLName)
 		}
 		isReadAlone := leaf.IsReadable && !leaf.HidesRows
-		t.IsComputed = t.IsComputed || leaf.Kind == "v" || leaf.Kind == "f"
-		if t.IsComputed || !(isReadAlone || (root.ShowsRowIDs && root.ShowsXmin)) {
+		t.IsComputed = t.IsComputed || leaf.Kind == "v" || leaf.Kind == "f" || leaf.IsDistributed
+		if t.IsComputed || !leaf.IsHeap || !(isReadAlone || (root.ShowsRowIDs && root.ShowsXmin)) {
 			t.LacksRowIDs = true
 		}
 	}
 	if t.LacksRowIDs {
-		t.Parts = []Part{{ID: digest(root.OID), OID: root.OID, From: t.From, FromOID: root.OID, Filter: "true"}}
+		t.readAsOne()
 	}
 	return t
+}
+
+// readAsOne makes one query read all rows of the table, without their ids.
+func (t *Table) readAsOne() {
+	t.LacksRowIDs = true
+	t.Parts = []Part{{ID: digest(t.OID), OID: t.OID, From: t.From, FromOID: t.OID, Filter: "true"}}
 }
 
 // With returns the table as some options make it. A key, whose columns are sorted, takes the place of its own; it may be nil.

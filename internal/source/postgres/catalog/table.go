@@ -21,7 +21,7 @@ type Table struct {
 	Key     []string // names of the columns that identify a row, sorted; nil: none do
 	Parts   []Part   // in the order of their IDs
 	Rows    int64    // an estimate
-	From    string   // what a query selects from, so that it gets no rows of tables that inherit from this one
+	From    string   // what a query selects from
 
 	// RowBytes estimates the mean size of a row. It is 0 without statistics, and if values are stored outside of their rows (TOAST).
 	RowBytes int64
@@ -29,9 +29,14 @@ type Table struct {
 	// Only ReadSelectable and Table.With set these.
 	IsView        bool // or a materialized view or a foreign table, none of which has a key of its own
 	LacksRowIDs   bool // a query can read neither ctid nor xmin. The table then has one part, whose rows come in any order
-	IsComputed    bool // it or a partition is a view or a foreign table, whose values can depend on settings. It lacks row ids
+	IsComputed    bool // it or a partition is a view, a foreign or a distributed table, whose values can depend on settings. It lacks row ids
 	HasGivenKey   bool // no index is known to make Key unique
 	deniedColumns []string
+
+	// UsesPolicies says that row security applies to the role, and that its policies show all rows unless the table has a Refusal.
+	UsesPolicies bool
+
+	children []string // SQL names of the tables that inherit from it; see Inheriting
 
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables, or a standby cannot read it
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table

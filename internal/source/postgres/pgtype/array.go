@@ -1,6 +1,11 @@
 package pgtype
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+)
 
 // appendArray adds an array such as {{1,NULL},{3,"4"}} as nested lists. Bounds before it, as in [0:1]={1,2}, are left out.
 // It reports whether the text is an array.
@@ -52,4 +57,19 @@ func (t *Type) nextElement(text []byte) (element []byte, size int) {
 		element = append(element, text[size])
 	}
 	return element, min(size+1, len(text))
+}
+
+// AppendKey is AppendJSON for a column of a key. Arrays with the same elements and other bounds are different keys, so one whose text has
+// bounds stays that text.
+func (t *Type) AppendKey(dst, text []byte) []byte {
+	if t.Declared.Kind != declared.List || !t.hasBounds(text) {
+		return t.AppendJSON(dst, text)
+	}
+	dst, _ = jsonscan.AppendQuote(dst, text) // it is UTF-8, as in AppendJSON
+	return dst
+}
+
+// hasBounds reports whether the text of an array has bounds, or that of an element which is an array itself, by its domain.
+func (t *Type) hasBounds(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("[")) || (t.element.Declared.Kind == declared.List && bytes.Contains(text, []byte("]={")))
 }

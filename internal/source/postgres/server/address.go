@@ -20,6 +20,9 @@ type Address struct {
 	// monetary is the lc_monetary that the first connection has found. Later ones use it too, so all of them spell money alike.
 	monetary string
 
+	// server identifies the one that the first connection has reached; see sameserver.go. Later ones must reach it, too.
+	server string
+
 	isLocal bool // see WithoutSession
 }
 

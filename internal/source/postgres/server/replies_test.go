@@ -207,7 +207,7 @@ func TestAPointComesFromOneServer(t *testing.T) {
 	f := startFake(t)
 	f.on("pg_postmaster_start_time", table(`{"started":"a"}`))
 	f.on("pg_control_system", refusal("42501"))
-	f.on("pg_backend_pid", table("C|12345|UTF8"))
+	f.on("pg_backend_pid", table("C|12345|UTF8|a"))
 	f.on("pg_export_snapshot", table(exported))
 	f.on(pointQuery, onB, onA, onB)
 	c, err := f.parse("").WithoutSession().Connect(t.Context())

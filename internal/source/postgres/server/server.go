@@ -6,6 +6,7 @@
 //	rows.go       large results, whose rows are decoded apart from their connection
 //	encoding.go   text from a database that is not in UTF-8
 //	slot.go       slots and snapshots; stream.go reads and advances a slot
+//	sameserver.go how all connections of a cycle reach one server
 //	point.go      snapshots that need no slot, and their order
 //	claim.go      how overlapping cycles keep each other from advancing a slot too far
 package server
@@ -88,7 +89,7 @@ func retry(ctx context.Context, transient error, limit time.Duration, try func()
 	}
 }
 
-func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
+func (a Address) connectToAny(ctx context.Context, replicates bool) (*Conn, error) {
 	config := a.config.Copy()
 	if replicates {
 		config.RuntimeParams["replication"] = "database"

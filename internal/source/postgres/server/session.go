@@ -88,11 +88,11 @@ func (c *Conn) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w: it has version %s, and %d or later is needed; read older versions through Debezium", ErrSetup, version, OldestVersion)
 	}
 	if c.same.isLocal {
-		row, err := c.command(ctx, "select pg_catalog.current_setting('lc_monetary'), pg_catalog.pg_backend_pid(), pg_catalog.getdatabaseencoding()", 3)
+		row, err := c.command(ctx, "select pg_catalog.current_setting('lc_monetary'), pg_catalog.pg_backend_pid(), pg_catalog.getdatabaseencoding(), "+serverID, 4)
 		if err == nil {
 			c.isPooled = string(row[1]) != fmt.Sprint(c.conn.PID())
 			c.same.monetary = cmp.Or(c.same.monetary, string(row[0]))
-			c.encoding = string(row[2])
+			c.encoding, c.same.server = string(row[2]), string(row[3])
 		}
 		return err
 	}
@@ -104,7 +104,7 @@ func (c *Conn) prepare(ctx context.Context) error {
 	}
 
 	asked := strings.Join(slices.Concat(names, []string{"lc_monetary", "server_encoding", "in_hot_standby"}), ",")
-	results, err := c.run(ctx, "select lower(name), setting from pg_catalog.pg_settings where lower(name) = any('{"+asked+"}')")
+	results, err := c.run(ctx, "select lower(name), setting from pg_catalog.pg_settings where lower(name) = any('{"+asked+"}') union all select 'server', "+serverID)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (c *Conn) prepare(ctx context.Context) error {
 		}
 	}
 	c.same.monetary = cmp.Or(c.same.monetary, actual["lc_monetary"])
-	c.encoding = actual["server_encoding"]
+	c.encoding, c.same.server = actual["server_encoding"], actual["server"]
 	c.isStandby = actual["in_hot_standby"] == "on"
 	return nil
 }

@@ -148,9 +148,10 @@ func (c *Conn) PredatesPublication(ctx context.Context, slot, publication string
 
 // Snapshot is a state of the database that any number of connections can read.
 type Snapshot struct {
-	At   manifest.LSN // it has exactly the transactions that commit before this position
-	Time time.Time
-	name string
+	At     manifest.LSN // it has exactly the transactions that commit before this position
+	Time   time.Time
+	name   string
+	server string // see serverID
 
 	guard *guard // nil on a primary
 }
@@ -204,12 +205,13 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 		Name      string
 		Time      time.Time
 		IsStandby bool
+		Server    string
 	}
-	rows, err := Select[exported](ctx, c, "select pg_export_snapshot() as name, now() as time, pg_is_in_recovery() as isStandby")
+	rows, err := Select[exported](ctx, c, "select pg_export_snapshot() as name, now() as time, pg_is_in_recovery() as isStandby, "+serverID+" as server")
 	if err != nil {
 		return Snapshot{}, err
 	}
-	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name, guard: c.entered.guard}
+	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name, server: rows[0].Server, guard: c.entered.guard}
 	if rows[0].IsStandby && s.guard == nil {
 		s.guard = &guard{conn: c, began: s.Time}
 	}
@@ -221,6 +223,9 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
 	err := c.begin(ctx, "set transaction snapshot "+Literal(s.name))
 	c.entered = s
+	if c.isPooled && ctx.Err() == nil && !errors.Is(err, failure.ErrUnreachable) {
+		err = c.checkServer(ctx, s, err)
+	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, failure.ErrUnreachable) {
 		return err
 	}

@@ -32,6 +32,9 @@ func (m *merger) renumber(ctx context.Context, l *lane) error {
 		if err := m.run.CommitSoFar(ctx); err != nil {
 			return err
 		}
+		if err := m.noteTables(ctx, l.queue); err != nil {
+			return err
+		}
 		view := readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, HeadersOnly: true}
 		for message, err := range source.Read(ctx, m.run.Topic(), view) {
 			if err != nil {
@@ -75,6 +78,20 @@ func (m *merger) renumber(ctx context.Context, l *lane) error {
 		}
 	}
 	l.numbers.size = int32(size)
+	return nil
+}
+
+// noteTables tells each TRUNCATE of an entry whether the topic has had other tables before it.
+func (m *merger) noteTables(ctx context.Context, entry []queued) error {
+	hasTruncate := func(q queued) bool { return q.Truncates != nil }
+	for i := 0; slices.ContainsFunc(entry[i:], hasTruncate); i++ {
+		if entry[i].err != nil {
+			continue
+		}
+		if err := m.to.NoteTable(ctx, m.run.Version(), &entry[i].Record); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -35,6 +35,21 @@ func TestABatchHasRoomForTheDeletesOfItsEvents(t *testing.T) {
 		`13:3:0 {"id":6}={"id":6}`)
 }
 
+func TestATruncateInABatchIsRefusedIfAnEarlierImportHasHadAnotherTable(t *testing.T) {
+	w := newWorld(t, 0, "value=debezium", "key=id")
+	other := event("c", 1, 1, 1)
+	other.Value = []byte(strings.Replace(string(other.Value), `"table":"t"`, `"table":"u"`, 1))
+	w.Send("in", brokertest.Single(other))
+	w.add()
+	w.Send("in", brokertest.Batch(event("t", 2, 0, 0), event("c", 3, 3, 3)))
+	for range 2 {
+		if _, err := w.try(); !errors.Is(err, ingest.ErrBadInput) {
+			t.Errorf("got %v, want a bad record", err)
+		}
+		w.hasState(`{"id":1}={"id":1}`)
+	}
+}
+
 func TestATruncateIsMergedByTheTimeOfItsEvent(t *testing.T) {
 	w := newWorld(t, 2, "value=debezium", "key=id")
 	w.Send("in-partition-0", brokertest.Batch(event("c", 1, 1, 1), event("c", 3, 2, 2)))

@@ -1,0 +1,171 @@
+// Package evolution reads rows that were written with an earlier schema of Avro as its newest schema does: a field takes the value of its
+// alias, and one that a row lacks gets its default. It works on the JSON of the rows, because a topic keeps nothing else of them.
+package evolution
+
+import (
+	"bytes"
+	"encoding/json/jsontext"
+	"reflect"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
+)
+
+// Schema is what a topic remembers of a schema.
+type Schema struct {
+	Name  string `json:"name,omitempty"` // of its record
+	ID    int    `json:"id,omitzero"`    // in its registry, where later schemas have higher ones; 0: it has none
+	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
+
+	// FormerNames are the aliases of the record.
+	FormerNames []string `json:"former_names,omitempty"`
+}
+
+// IsLike reports whether two schemas are versions of one record.
+func (s *Schema) IsLike(other *Schema) bool {
+	return s.Name == other.Name || slices.Contains(s.FormerNames, other.Name) || slices.Contains(other.FormerNames, s.Name)
+}
+
+// Follows reports whether s is a later version than another one. Without different ids, only new rules show that.
+func (s *Schema) Follows(other *Schema) bool {
+	return s.ID > other.ID || (s.ID == other.ID && s.Rules != nil && !s.Rules.Equal(other.Rules))
+}
+
+// Rules describe a record, a list or a map. They have only what changes anything.
+type Rules struct {
+	Fields []Field `json:"fields,omitempty"`
+	Each   *Rules  `json:"each,omitzero"` // for the elements of a list, or the values of a map
+}
+
+// Field is a member of an object.
+type Field struct {
+	Name    string         `json:"name"`
+	Aliases []string       `json:"aliases,omitempty"`
+	Default jsontext.Value `json:"default,omitzero"`
+	Inner   *Rules         `json:"inner,omitzero"`
+}
+
+// Equal takes nil, too.
+func (r *Rules) Equal(other *Rules) bool { return reflect.DeepEqual(r, other) }
+
+// Apply returns a value as the rules read it. It is the same slice if nothing changes. r may be nil.
+func (r *Rules) Apply(value []byte) []byte {
+	var scanner jsonscan.Scanner
+	if r == nil || len(value) < 2 {
+		return value
+	}
+	if _, err := scanner.Value(value); err != nil {
+		return value
+	}
+	var out []byte
+	switch value[0] {
+	case '[':
+		out = r.applyToList(value)
+	case '{':
+		out = r.applyToObject(value, scanner.Members)
+	}
+	if out == nil || bytes.Equal(out, value) {
+		return value
+	}
+	return out
+}
+
+func (r *Rules) applyToList(list []byte) []byte {
+	d := jsontext.NewDecoder(bytes.NewReader(list))
+	_, err := d.ReadToken()
+	out := []byte{'['}
+	for err == nil && d.PeekKind() != ']' {
+		var element jsontext.Value
+		if element, err = d.ReadValue(); len(out) > 1 {
+			out = append(out, ',')
+		}
+		out = append(out, r.Each.Apply(element)...)
+	}
+	if err != nil {
+		return nil
+	}
+	return append(out, ']')
+}
+
+func (r *Rules) applyToObject(object []byte, members []jsonscan.Member) []byte {
+	names := make([]string, len(members))
+	for i, m := range members {
+		var room []byte
+		names[i] = string(jsonscan.Unquote(&room, object[m.NameFrom:m.NameTo]))
+	}
+	out := []byte{'{'}
+	add := func(quotedName, value []byte) {
+		if len(out) > 1 {
+			out = append(out, ',')
+		}
+		out = append(append(append(out, quotedName...), ':'), value...)
+	}
+	for i, m := range members {
+		name, inner := object[m.NameFrom:m.NameTo], r.Each
+		if f := r.fieldOf(names[i], names); f != nil {
+			inner = f.Inner
+			if f.Name != names[i] {
+				name, names[i] = jsonvalue.AppendText(nil, f.Name), f.Name
+			}
+		}
+		add(name, inner.Apply(m.Value(object)))
+	}
+	for _, f := range r.Fields {
+		if f.Default != nil && !slices.Contains(names, f.Name) {
+			add(jsonvalue.AppendText(nil, f.Name), f.Default)
+		}
+	}
+	return append(out, '}')
+}
+
+// fieldOf returns the field that reads one of the names of an object, or nil. A field that finds its own name takes no alias.
+func (r *Rules) fieldOf(name string, names []string) *Field {
+	for i := range r.Fields {
+		f := &r.Fields[i]
+		if f.Name == name || (slices.Contains(f.Aliases, name) && !slices.Contains(names, f.Name)) {
+			return f
+		}
+	}
+	return nil
+}
+
+// ApplyToType returns the type of values after Apply, apart from the fields that get their defaults. r may be nil.
+func (r *Rules) ApplyToType(t declared.Type) declared.Type {
+	if r == nil {
+		return t
+	}
+	var names []string
+	for _, f := range t.Fields {
+		names = append(names, f.Name)
+	}
+	t.Fields = slices.Clone(t.Fields)
+	for i := range t.Fields {
+		f, inner := &t.Fields[i], r.Each
+		if rule := r.fieldOf(f.Name, names); rule != nil && t.Kind == declared.Struct {
+			f.Name, names[i], inner = rule.Name, rule.Name, rule.Inner
+		}
+		f.Type = inner.ApplyToType(f.Type)
+	}
+	return t
+}
+
+// Within returns the rules for the fields that a type has, so that no default brings back a column that is dropped. r may be nil.
+func (r *Rules) Within(t declared.Type) *Rules {
+	if r == nil || len(t.Fields) == 0 {
+		return nil
+	}
+	within := &Rules{Each: r.Each.Within(t.Fields[len(t.Fields)-1].Type)}
+	for _, f := range r.Fields {
+		isField := func(d declared.Field) bool { return d.Name == f.Name || d.Name+jsonvalue.BinarySuffix == f.Name }
+		if at := slices.IndexFunc(t.Fields, isField); at >= 0 {
+			f.Inner = f.Inner.Within(t.Fields[at].Type)
+			within.Fields = append(within.Fields, f)
+		}
+	}
+	if within.Each == nil && within.Fields == nil {
+		return nil
+	}
+	return within
+}

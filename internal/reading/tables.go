@@ -1,0 +1,47 @@
+package reading
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+)
+
+// Debezium can route several tables into one topic, such as shards or partitions. A TRUNCATE or a snapshot of one of them then says
+// nothing about the rows of the others. So each table that an event has named is a fact of the topic.
+
+// tableFact begins such a fact, and is followed by the server, a colon and the table.
+const tableFact = "table:"
+
+// AddTable makes the next commit store that the topic has events of a table on a server. Two tables prove that the topic is shared, so
+// further ones are not kept: a database can have thousands of partitions.
+func (i *Import) AddTable(server, table string) {
+	findings := i.Findings()
+	if len(tablesIn(mapping.FactsOf(findings))) < 2 {
+		mapping.AddFact(findings, mapping.Fact(tableFact+server+":"+table))
+	}
+}
+
+// HasOtherTable reports whether a table other than the given one has events in this import or in a stored memory.
+func (i *Import) HasOtherTable(stored Memory, server, table string) bool {
+	hasOther := func(names []string, own string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return name != own })
+	}
+	// Releases up to 0.5.0 have stored the names only with the primary keys, and without their servers.
+	for _, group := range stored.Keys {
+		if hasOther(group.Names, table) && !i.IsAgain {
+			return true
+		}
+	}
+	return hasOther(slices.Concat(tablesIn(mapping.FactsOf(i.Findings())), tablesIn(stored.Facts)), server+":"+table)
+}
+
+func tablesIn(facts mapping.Facts) (tables []string) {
+	for _, fact := range slices.Sorted(maps.Keys(facts)) {
+		if name, isTable := strings.CutPrefix(string(fact), tableFact); isTable {
+			tables = append(tables, name)
+		}
+	}
+	return tables
+}

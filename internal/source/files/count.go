@@ -1,0 +1,74 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/source/files/recount"
+)
+
+// checkCount tells source.Env.Miscounted if some files, which were read whole, have more records than an import has accounted for.
+func (t *target) checkCount(ctx context.Context, files []*File, accounted int64) error {
+	if t.Env.Miscounted == nil {
+		return nil
+	}
+	var has int64
+	for _, f := range files {
+		n, err := t.recount(ctx, f)
+		if err != nil {
+			return f.blame(err)
+		}
+		has += n
+	}
+	if has > accounted {
+		name := files[0].Name
+		if len(files) > 1 {
+			name = "the export with " + name
+		}
+		t.Env.Miscounted(name, has, accounted)
+	}
+	return nil
+}
+
+// checkCountOfFile is checkCount after the import of a file that no cursor had counted.
+func (t *target) checkCountOfFile(ctx context.Context, f *File, r *ingest.Result) error {
+	accounted := r.Messages + r.Duplicates + r.Skipped + r.Rejected
+	if hasRows := t.Format.Key != "" && !t.Format.HasEvents(); !hasRows { // a heartbeat or the marker of a transaction is no message
+		if r.Messages == 0 { // then the result has no lines either
+			return nil
+		}
+		accounted = max(accounted, r.Lines)
+	}
+	return t.checkCount(ctx, []*File{f}, accounted)
+}
+
+// recount returns a lower bound of the records that a file had when it was listed.
+func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
+	f := *listed
+	defer func(width int) { t.width = width }(t.width)
+	in, s, err := t.openQuietly(ctx, &f)
+	if err != nil {
+		return 0, err
+	}
+	defer in.Close()
+	text := io.LimitReader(in, f.Size)
+	switch file, isSeekable := in.(Seekable); cmp.Or(s.Format.Name, format.NDJSON) {
+	case format.Parquet:
+		if isSeekable {
+			return recount.Parquet(file, file.Size()), nil
+		}
+	case format.Arrow:
+		return recount.Arrow(text), nil
+	case format.NDJSON, format.Debezium:
+		return recount.JSONLines(text), nil
+	case format.CSV:
+		if s.Format.HeaderLine <= 1 {
+			return recount.CSV(text, len(s.Format.Columns) == 0 || s.Format.HeaderLine == 1, limits.AlwaysFits), nil
+		}
+	}
+	return 0, nil
+}

@@ -1,0 +1,150 @@
+// Package recount counts the records of a file for an audit. It shares no code with the decoders of an import, so that their faults do not
+// hide each other. It knows only the plain form of each format, and counts nothing in any other, so its counts are lower bounds.
+package recount
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"encoding/csv"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/klauspost/compress/zstd"
+	"github.com/parquet-go/parquet-go"
+)
+
+// Parquet returns how many rows the footer of a file declares.
+func Parquet(file io.ReaderAt, size int64) int64 {
+	f, err := parquet.OpenFile(file, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	if err != nil {
+		return 0
+	}
+	return f.NumRows()
+}
+
+// Arrow returns how many rows the batches of a file or a stream have.
+func Arrow(in io.Reader) (rows int64) {
+	text := bufio.NewReader(in)
+	if head, _ := text.Peek(8); string(head) == "ARROW1\x00\x00" {
+		_, _ = text.Discard(8) // a stream follows
+	}
+	batches, err := ipc.NewReader(text)
+	if err != nil {
+		return 0
+	}
+	defer batches.Release()
+	for batches.Next() {
+		rows += batches.RecordBatch().NumRows()
+	}
+	return rows
+}
+
+// JSONLines returns how many whole lines a file has, if each that is not blank is one object from its first to its last byte.
+func JSONLines(in io.Reader) (lines int64) {
+	text, done := decompressed(in)
+	defer done()
+	var first, last byte // of the line, without white space
+	for {
+		piece, err := text.ReadSlice('\n')
+		if trimmed := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte(byteOrderMark))); len(trimmed) > 0 {
+			if first == 0 {
+				first = trimmed[0]
+			}
+			last = trimmed[len(trimmed)-1]
+		}
+		switch {
+		case err == bufio.ErrBufferFull:
+			continue
+		case err != nil:
+			return lines
+		case first == '{' && last == '}':
+			lines++
+		case first != 0:
+			return 0
+		}
+		first, last = 0, 0
+	}
+}
+
+const byteOrderMark = "\ufeff"
+
+// CSV returns how many whole rows a file has, if all have the same number of cells. Rows without any value, and those that repeat the
+// header, do not count. maxRowBytes limits its memory.
+func CSV(in io.Reader, hasHeader bool, maxRowBytes int64) (rows int64) {
+	text, done := decompressed(in)
+	defer done()
+	if head, _ := text.Peek(len(byteOrderMark)); string(head) == byteOrderMark {
+		_, _ = text.Discard(len(byteOrderMark))
+	}
+	head, _ := text.Peek(text.Size())
+	if bytes.IndexByte(head, 0) >= 0 { // as in UTF-16
+		return 0
+	}
+	row := &rowReader{in: text, left: maxRowBytes}
+	r := csv.NewReader(row)
+	r.Comma, r.ReuseRecord = delimiterOf(head), true
+	var header []string
+	for {
+		cells, err := r.Read()
+		row.left = maxRowBytes
+		switch {
+		case err == io.EOF && row.last != '\n':
+			return max(rows-1, 0) // its last row may still be written
+		case err == io.EOF:
+			return rows
+		case err != nil, len(cells) < 2:
+			return 0
+		case hasHeader && header == nil:
+			header = slices.Clone(cells)
+		case strings.TrimSpace(strings.Join(cells, "")) != "" && !slices.Equal(cells, header):
+			rows++
+		}
+	}
+}
+
+// delimiterOf returns the usual delimiter that the first line has most often.
+func delimiterOf(head []byte) rune {
+	line, _, _ := bytes.Cut(head, []byte("\n"))
+	return slices.MaxFunc([]rune(",;\t|"), func(a, b rune) int {
+		return bytes.Count(line, []byte{byte(a)}) - bytes.Count(line, []byte{byte(b)})
+	})
+}
+
+// rowReader fails after so many bytes, and remembers the last one.
+type rowReader struct {
+	in   io.Reader
+	left int64
+	last byte
+}
+
+func (r *rowReader) Read(p []byte) (int, error) {
+	if r.left <= 0 {
+		return 0, io.ErrShortBuffer
+	}
+	n, err := r.in.Read(p)
+	r.left -= int64(n)
+	if n > 0 {
+		r.last = p[n-1]
+	}
+	return n, err
+}
+
+func decompressed(in io.Reader) (_ *bufio.Reader, done func()) {
+	const size = 64 << 10
+	text := bufio.NewReaderSize(in, size)
+	head, _ := text.Peek(4)
+	if bytes.HasPrefix(head, []byte("\x1f\x8b")) {
+		if inner, err := gzip.NewReader(text); err == nil {
+			return bufio.NewReaderSize(inner, size), func() {}
+		}
+	}
+	if bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")) {
+		if inner, err := zstd.NewReader(text, zstd.WithDecoderConcurrency(1)); err == nil {
+			return bufio.NewReaderSize(inner, size), inner.Close
+		}
+	}
+	return text, func() {}
+}

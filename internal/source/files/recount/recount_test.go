@@ -1,0 +1,38 @@
+package recount
+
+import (
+	"bytes"
+	"compress/gzip"
+	"strings"
+	"testing"
+)
+
+func TestOnlyPlainFilesAreCounted(t *testing.T) {
+	for text, want := range map[string]int64{
+		"id,n\n1,2\n3,4\n":                        2,
+		"id;n\r\n1;\"a\nb\"\r\n\r\n;\r\nid;n\r\n": 1,
+		"\ufeff\"id\",n\n1,2\n3,4":                1, // the last row may be unfinished
+		"title\nid,n\n1,2\n":                      0,
+		"id,n\n1,2,3\n":                           0,
+		"id,n\n1,5\" disk\n":                      0,
+		"i\x00d\x00,\x00n\x00\n\x001\x00,\x00\n":  0,
+	} {
+		if got := CSV(strings.NewReader(text), true, 1<<20); got != want {
+			t.Errorf("%q has %d rows, want %d", text, got, want)
+		}
+	}
+	long := `{"a":"` + strings.Repeat("x", 200_000) + `"}`
+	for text, want := range map[string]int64{
+		"{}\n\n \n" + long + "\r\n{}": 2,
+		"[\n{},\n{}\n]\n":             0,
+		"{\n\"a\":\n{}\n}\n":          0,
+	} {
+		var packed bytes.Buffer
+		w := gzip.NewWriter(&packed)
+		_, _ = w.Write([]byte(text))
+		_ = w.Close()
+		if got, inGzip := JSONLines(strings.NewReader(text)), JSONLines(&packed); got != want || inGzip != want {
+			t.Errorf("%.40q has %d lines, and %d in gzip, want %d", text, got, inGzip, want)
+		}
+	}
+}

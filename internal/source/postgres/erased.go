@@ -1,0 +1,115 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// An erased row stays out of the topic for as long as the database has it. Once the database has deleted it, a row with the same key is a
+// new one, as when a customer signs up again. The topic stores that as manifest.Erasure.WasDeleted, whenever it is found out:
+//
+//	before the erasure   the last message of the key is a delete with the producer primarykey.Deleter
+//	after it             a change of the key arrives, or the method select finds that the table lacks the key
+
+// isErased reports whether the row with r.key, which the topic lacks, is one that was erased. It is a new one if the database had
+// deleted the key. Otherwise it is the same, unless the log has missed a delete and an insert.
+func (r *importer) isErased(ctx context.Context) (bool, error) {
+	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), r.key)
+	if !isErased || erasure.WasDeleted || slices.Contains(r.endedErasures, erasure.Digest) {
+		return false, err
+	}
+	if r.plan.gap != "" || r.start.HasDoubt(manifest.DoubtLogGap) {
+		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a repair has left out rows of erased keys, which the database may have written again while changes were missed")
+	}
+	return true, nil
+}
+
+// endErasure notes that a message shows that the database no longer has the erased row of its key, if there was one.
+func (r *importer) endErasure(ctx context.Context, m *segments.Message) error {
+	if m.Value == nil && !m.Producer.Valid {
+		return nil
+	}
+	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), m.Key)
+	if isErased && !erasure.WasDeleted && !slices.Contains(r.endedErasures, erasure.Digest) {
+		r.endedErasures = append(r.endedErasures, erasure.Digest)
+	}
+	return err
+}
+
+// findErasedAndGone ends the erasures whose keys the table lacks. A sweep cannot find these, because the topic lacks them too. It scans the
+// keys only while the database may still have an erased row.
+func (r *selectImporter) findErasedAndGone(ctx context.Context) error {
+	if r.start.ErasedIn == 0 || r.definition.Key == nil {
+		return nil
+	}
+	waiting := make(map[segments.Digest]bool)
+	for erasure, err := range r.start.Erasures(ctx) {
+		if err != nil {
+			return err
+		}
+		if !erasure.WasDeleted {
+			waiting[erasure.Digest] = true
+		}
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	hasher := r.run.Topic().Hasher()
+	err := r.eachRow(ctx, r.scans, region{parts: r.definition.Parts}, r.keyLayout(), func(key []byte, _ *scannedRow) error {
+		delete(waiting, hasher.Digest(key))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for digest := range waiting {
+		r.endedErasures, r.mustSave = append(r.endedErasures, digest), true
+	}
+	return nil
+}
+
+// addRewrittenRows adds the rows of erased keys that the database has written again, as a change would bring them back. A transaction that
+// was open at the last snapshot has an earlier id than some that it has shown. So of a row with such an id, it is not known which it is.
+func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
+	defer clear(r.leftOut)
+	isNew, bound := writtenSince(r.planned.newSince), selectionOf(r.state.cursor).Bound
+	for _, part := range r.definition.Parts {
+		if !slices.Contains(r.planned.keptParts, part.OID) {
+			continue
+		}
+		for ids := range slices.Chunk(r.leftOut[part.OID], 10_000) {
+			err := r.scanRows(ctx, part, ids, isNew, func(at place, row []pgoutput.Value) error {
+				return cmp.Or(r.nextStep(ctx, false), r.addCopied(ctx, part.OID, at.row, row, rowMigrated))
+			})
+			if err == nil && bound != 0 && bound < r.planned.newSince {
+				err = r.scanRows(ctx, part, ids, writtenSince(bound)+" and not "+isNew, func(place, []pgoutput.Value) error {
+					r.to.Doubts.Raise(manifest.DoubtErasedRows, "a row of an erased key was left out, which a transaction may have written after the erasure")
+					return nil
+				})
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanRows calls use for the rows of a part that have some ids, and meet a condition.
+func (r *selectImporter) scanRows(ctx context.Context, part catalog.Part, ids []uint64, condition string, use func(place, []pgoutput.Value) error) error {
+	var list []string
+	for _, id := range ids {
+		list = append(list, fmt.Sprintf(`"(%d,%d)"`, id>>pageBits, id&(1<<pageBits-1)))
+	}
+	part.Filter = fmt.Sprintf("ctid = any('{%s}') and %s", strings.Join(list, ","), condition)
+	return r.scan(ctx, region{parts: []catalog.Part{part}}, r.layout, use)
+}

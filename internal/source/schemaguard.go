@@ -1,0 +1,154 @@
+package source
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// chooseSchemaStyle lets a topic keep the shape of its values until it is resynced.
+func (t *Import) chooseSchemaStyle(ctx context.Context) (err error) {
+	areFormer := t.Saved.HasFormerSchemas(t.Latest)
+	if of := t.Env.ResyncOf; of != nil {
+		var memory reading.Memory
+		memory, err = reading.Of(ctx, of)
+		areFormer = t.Env.IsAudit && memory.HasFormerSchemas(of)
+	}
+	mapping.SetFormerSchemas(t.Saved.Findings(), areFormer)
+	return err
+}
+
+// mayHaveAvro leaves out change events. Their defaults are those of a column today, and say nothing about its older rows.
+func (t *Import) mayHaveAvro(s format.Settings) bool {
+	hasSchemas := s.Schemas != nil || s.Name == format.PulsarOffload || strings.HasPrefix(t.From, "pulsar")
+	return hasSchemas && !s.HasEvents() && !mapping.HasFormerSchemas(t.Saved.Findings())
+}
+
+// schemaGuard is the appender.Guard that gives all rows of a topic the fields of its newest schema of Avro; see package evolution.
+//
+// Before the first record of a newer schema, it appends the stored rows that the schema reads otherwise. That can be killed and repeated,
+// because it changes no row twice. A later record of an older schema is changed on its way in. An event table keeps its stored rows.
+type schemaGuard struct {
+	into     *Import
+	settings ingest.Settings
+
+	rules map[*evolution.Schema]*reader // for the records of each schema that has passed
+}
+
+// reader is how the newest schema reads the records of another one.
+type reader struct {
+	rules *evolution.Rules // nil: as they are
+	types *declared.Type
+}
+
+func (g *schemaGuard) Knows(rec *format.Record) bool {
+	own := record.NotesOf(rec).Schema
+	if own == nil || rec.Types == nil {
+		return true
+	}
+	r, isKnown := g.rules[own]
+	if isKnown {
+		r.apply(rec)
+	}
+	return isKnown
+}
+
+// apply keeps the fingerprint of the record, which must not depend on the schemas that have come before it.
+func (r *reader) apply(rec *format.Record) {
+	if r.rules == nil {
+		return
+	}
+	if len(rec.Former) == 0 {
+		rec.Former = rec.Messages
+	}
+	rec.Messages, rec.Types = slices.Clone(rec.Messages), r.types
+	for i := range rec.Messages {
+		rec.Messages[i].Value = r.rules.Apply(rec.Messages[i].Value)
+	}
+}
+
+// schemaOf returns that of a record, as far as the topic stores its fields.
+func schemaOf(rec *format.Record) *evolution.Schema {
+	own := *record.NotesOf(rec).Schema
+	own.Rules = own.Rules.Within(*rec.Types)
+	return &own
+}
+
+func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
+	own, newest, facts := schemaOf(rec), g.into.Saved.Schema, g.into.Saved.Findings()
+	if newest != nil && !own.IsLike(newest) {
+		mapping.AddFact(facts, mapping.SeveralRecords)
+		g.pass(rec, nil)
+		return true, nil
+	}
+	if newest != nil && !own.Follows(newest) {
+		if own.ID == newest.ID && own.Rules.Equal(newest.Rules) {
+			g.pass(rec, nil)
+		} else {
+			g.pass(rec, newest.Rules)
+		}
+		return true, nil
+	}
+	hasNewRules := own.Rules != nil && (newest == nil || !own.Rules.Equal(newest.Rules))
+	mayHaveRows := newest != nil || !m.Last.IsNone()
+	if hasNewRules && mayHaveRows && !m.IsEventTable() && !mapping.HasFact(facts, mapping.SeveralRecords) {
+		return false, nil
+	}
+	g.passNewest(rec, own)
+	return true, nil
+}
+
+func (g *schemaGuard) pass(rec *format.Record, rules *evolution.Rules) {
+	r := &reader{rules: rules, types: new(rules.ApplyToType(*rec.Types))}
+	if g.rules == nil {
+		g.rules = make(map[*evolution.Schema]*reader)
+	}
+	g.rules[record.NotesOf(rec).Schema] = r
+	r.apply(rec)
+}
+
+func (g *schemaGuard) passNewest(rec *format.Record, own *evolution.Schema) {
+	clear(g.rules)
+	g.into.Saved.SetSchema(own)
+	g.pass(rec, nil)
+}
+
+func (g *schemaGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *format.Record) error {
+	own := schemaOf(rec)
+	moves := ingest.Moves{
+		With: m, ChangesValues: true,
+		Stored: Read(ctx, g.into.Topic, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, Version: readerlib.Numbered(m.Version)}),
+		Move: func(row *segments.Message) error {
+			row.Value = own.Rules.Apply(row.Value)
+			return nil
+		},
+	}
+	stored, err := m.DeclaredTypes(ctx)
+	if err != nil {
+		return err
+	}
+	renamed := own.Rules.ApplyToType(stored)
+	hasOnlySchemas := len(g.into.Saved.Ways) == 1 && !g.into.Saved.Late // other inputs may have columns that no type declares
+	if hasOnlySchemas && !reflect.DeepEqual(renamed, stored) {
+		moves.Types = new(renamed.Join(*rec.Types))
+	}
+	moved, err := ingest.MoveKeys(ctx, g.into.Topic, moves, g.settings)
+	if err != nil {
+		return err
+	}
+	g.into.Result.Messages += moved.Messages
+	g.passNewest(rec, own)
+	return nil
+}

@@ -1,0 +1,248 @@
+// Package cuts_test checks one property for every source and format: the result of a sync depends on its input, and not on how that
+// input was cut into cycles, files, batches or segments, nor on where a cycle was killed.
+//
+// Each seed makes one input, and imports it in several ways. The reference gets one cycle for each record, so no import can use what it
+// has seen of another record. All other ways must give the same rows, log, doubts and refusal.
+package cuts_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+var (
+	firstSeed = flag.Int("seed", 0, "the first seed of each kind of input")
+	seeds     = flag.Int("seeds", 0, "how many seeds each kind of input gets")
+)
+
+func init() { tier.Economize() }
+
+// input is what a source sends, and how it is read.
+type input struct {
+	options  []string // of the entry in the sync file
+	settings []string
+	steps    int      // how many records, or other things that the source does
+	story    []string // describes them
+
+	// start makes a new, empty source. It returns the options that name it, and what makes the source take some steps.
+	start func(*world) (options string, take func(from, to int))
+
+	// isTimeline says that later steps can remove what earlier ones have sent, so the log depends on what the cycles have seen.
+	isTimeline bool
+
+	// column is the only one that the rows of an outcome have, unless it is "". Formats spell numbers differently.
+	column string
+
+	// rows returns the right ones, as an outcome has them, unless it is nil.
+	rows func(*world) []string
+}
+
+// outcome is what must not depend on the cuts.
+type outcome struct {
+	rows, log []string
+	doubts    []manifest.DoubtKind
+	isRefused bool
+}
+
+// way is one way to cut an input.
+type way struct {
+	name     string
+	ends     []int // of the steps that are followed by a cycle
+	settings []string
+	kills    bool
+}
+
+func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
+	for name, generate := range map[string]func(*rand.Rand) input{
+		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
+		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "Avro": avroVersions,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkSeeds(t, tier.Rounds(t, 6, 25, 300), generate)
+		})
+	}
+}
+
+func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
+	for i := range cmp.Or(*seeds, count) {
+		seed := *firstSeed + i
+		random := rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { check(t, random, generate(random)) })
+	}
+}
+
+func check(t *testing.T, r *rand.Rand, in input) {
+	var each, some []int
+	for end := 1; end <= in.steps; end++ {
+		each = append(each, end)
+		if end == in.steps || r.IntN(4) == 0 {
+			some = append(some, end)
+		}
+	}
+	small := []string{pick(r, "segment_bytes: 1024", "segment_bytes: 2048"), pick(r, "layout: rows", "layout: columns")}
+	want := run(t, r, in, way{name: "a cycle for each step", ends: each})
+	for _, w := range []way{
+		{name: "one cycle", ends: []int{in.steps}},
+		{name: fmt.Sprint("killed cycles after ", some, " with ", small), ends: some, settings: small, kills: true},
+	} {
+		got := run(t, r, in, w)
+		if in.isTimeline {
+			got.log, want.log = nil, nil
+		}
+		// A refused cycle does not commit the records before the bad one in its segment.
+		if got.isRefused && want.isRefused && len(got.log) <= len(want.log) && slices.Equal(got.log, want.log[:len(got.log)]) {
+			continue
+		}
+		if got.String() != want.String() {
+			t.Fatalf("%s %s\n%s\n\nwith a cycle for each step:\n%s\n\nwith %s:\n%s", in.options, in.settings, strings.Join(in.story, "\n"), want, w.name, got)
+		}
+	}
+}
+
+func (o outcome) String() string {
+	return fmt.Sprintf("refused: %t, doubts: %s\nrows: %s\nlog: %s", o.isRefused, o.doubts, strings.Join(o.rows, " | "), strings.Join(o.log, " | "))
+}
+
+// world is one import of an input.
+type world struct {
+	*pipelinetest.World
+	*rand.Rand
+}
+
+func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
+	w := &world{pipelinetest.NewWorld(t, ""), r}
+	from, take := in.start(w)
+	entry := slices.Concat([]string{from, "topic: t", "set: {" + strings.Join(slices.Concat(in.settings, cut.settings), ", ") + "}"}, in.options)
+	w.Text = "sources: [{" + strings.Join(entry, ", ") + "}]"
+	done := 0
+	for _, end := range cut.ends {
+		take(done, end)
+		done = end
+		if cut.kills {
+			w.kill(r.Int64N(40))
+		}
+		if !cut.kills || r.IntN(2) == 0 {
+			w.cycle()
+		}
+	}
+	w.cycle() // so each refusal is met at least twice
+	err := w.cycle()
+
+	o := w.outcome(in.column)
+	o.isRefused = err != nil
+	if o.isRefused || len(o.doubts) > 0 || len(o.log) == 0 {
+		return o
+	}
+	if in.rows != nil && !slices.Equal(o.rows, in.rows(w)) {
+		t.Fatalf("%s\n%s\nwith %s:\n%s\nwant the rows %s", w.Text, strings.Join(in.story, "\n"), cut.name, o, in.rows(w))
+	}
+	if a := w.Audit("t"); a.Err != nil { // it compares the files of the table
+		t.Fatalf("%s\n%s\nwith %s:\n%s\nthe audit: %v %+v", w.Text, strings.Join(in.story, "\n"), cut.name, o, a.Err, a.Result)
+	}
+	return o
+}
+
+// cycle returns the error with which a cycle has refused its input, or nil.
+func (w *world) cycle() error {
+	w.Helper()
+	report, err := w.Try(w.Context(), pipeline.Env{})
+	w.Must(err)
+	err = errors.Join(report.Errors()...)
+	switch {
+	case errors.Is(err, ingest.ErrRejected):
+		return nil
+	case err == nil, errors.Is(err, ingest.ErrBadInput), errors.Is(err, ingest.ErrDeletes), errors.Is(err, source.ErrKeyChanged):
+		return err
+	}
+	w.Fatalf("%s: %v", w.Text, err)
+	return nil
+}
+
+// kill runs a cycle that loses its store at a request, which may still take effect.
+func (w *world) kill(at int64) {
+	ctx, cancel := context.WithCancel(w.Context())
+	defer cancel()
+	last := pick(w.Rand, fault.Before, fault.After)
+	env := pipeline.Env{Store: fault.New(w.Store, func(op fault.Op) fault.Fault {
+		switch {
+		case op.N < at:
+			return fault.None
+		case op.N == at:
+			return last
+		}
+		cancel()
+		return fault.Before
+	})}
+	env.Topics.Sleep = func(context.Context, time.Duration) error { return nil }
+	env.Topics.Pause = func(context.Context, int) error { return errors.New("killed") }
+	_, _ = w.Try(ctx, env) // only what it has stored matters
+}
+
+func (w *world) outcome(column string) (o outcome) {
+	topic, err := manifest.Open(w.Context(), w.Store, "t", manifest.Env{Now: w.Now})
+	if errors.Is(err, manifest.ErrTopicNotFound) {
+		return o
+	}
+	w.Must(err)
+	m := w.Latest("t")
+	for _, d := range m.Doubts {
+		o.doubts = append(o.doubts, d.Kind)
+	}
+	slices.Sort(o.doubts)
+	for message, err := range source.Read(w.Context(), topic, readerlib.Options{}) {
+		w.Must(err)
+		o.log = append(o.log, textOf(&message, true))
+	}
+	if m.IsEventTable() {
+		return o
+	}
+	for message, err := range source.Read(w.Context(), topic, readerlib.Options{View: readerlib.Latest}) {
+		w.Must(err)
+		if column != "" {
+			var row map[string]json.RawMessage
+			w.Must(json.Unmarshal(message.Value, &row))
+			message.Value = bytes.Trim(row[column], `"`)
+		}
+		o.rows = append(o.rows, textOf(&message, false))
+	}
+	slices.Sort(o.rows)
+	return o
+}
+
+func textOf(m *segments.Message, withTime bool) string {
+	text := fmt.Sprintf("%s=%s", m.Key, m.Value)
+	if m.Kind == segments.KindTombstone {
+		text = "-" + string(m.Key)
+	}
+	if m.Exactness != segments.Exact {
+		text += "?"
+	}
+	if withTime && m.EventTime.Valid {
+		text += fmt.Sprint("@", m.EventTime.V%1_000_000)
+	}
+	return text
+}
+
+func pick[T any](r *rand.Rand, options ...T) T { return options[r.IntN(len(options))] }
