@@ -258,9 +258,8 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, s
 }
 
 // rememberByHand is the appender.Options.Remember of a program. A sync has its own, so these messages are not of a sync.
-func rememberByHand(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error) {
-	binding, err := after.Binding(ctx)
-	return manifest.Reading{IsByHand: binding != ""}, err
+func rememberByHand(context.Context, *manifest.Manifest) (manifest.Reading, error) {
+	return manifest.Reading{IsByHand: true}, nil // asking whether a sync fills the topic would cost each append a request
 }
 
 var errRunAgain = errors.New("running the input again settles it")

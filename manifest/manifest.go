@@ -127,7 +127,7 @@ type Manifest struct {
 	// ErasedIn is the last version that an Erase has made, or 0.
 	ErasedIn Version `json:"erased_in,string,omitempty"`
 
-	// EditedIn is the last version in which a person has changed the rows of a topic that a sync fills, or 0 if all rows were compared with
+	// EditedIn is the last version in which a person has changed the rows of a topic that a sync may fill, or 0 if all rows were compared with
 	// the source since. It is optional: releases up to 0.5.0 neither set nor clear it.
 	EditedIn Version `json:"edited_in,string,omitempty"`
 

@@ -14,7 +14,7 @@ type Reading struct {
 	// IsOutOfOrder says that the rows come from a late file, which is harmless only as long as the topic orders by event time.
 	IsOutOfOrder bool
 
-	// IsByHand says that a sync fills the topic, and that these rows are not of that sync; see Manifest.EditedIn.
+	// IsByHand says that these rows are not of a sync, although one may fill the topic; see Manifest.EditedIn.
 	IsByHand bool
 
 	// HasDeleteRule says that some rows delete their key. A program that does not know it would add them as values.

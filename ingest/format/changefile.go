@@ -109,12 +109,12 @@ func (c *changeFile) keyRow(row []byte, prefix string) []byte {
 
 // spell returns the key of a keyRow as the topic writes it, or nil if it has none.
 func (c *changeFile) spell(object []byte) []byte {
-	text, err := c.keys.Key(object)
+	text, isJSON, err := c.keys.KeyOfFileRow(object)
 	if err != nil {
 		return nil
 	}
 	key := c.key
-	key.Bytes, key.IsJSON, key.Column = text, true, ""
+	key.Bytes, key.IsJSON = text, isJSON
 	spelled, _ := c.speller.Spell(key)
 	return bytes.Clone(spelled)
 }

@@ -357,7 +357,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		s.Findings = new(mapping.Findings)
 	}
 	if s.isPulsar() && s.Schemas == nil && !s.EmptyDeletes {
-		r.format = &emptyPayloads{format: r.format, settings: s}
+		r.format = newEmptyPayloads(r.format, s)
 	}
 	decodes := s.HasEvents() || s.Schemas != nil
 	if decodes {

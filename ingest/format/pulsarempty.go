@@ -24,10 +24,17 @@ type emptyPayloads struct {
 	format
 	settings *Settings
 
-	hasRows, hasOthers bool // among the values so far: JSON objects, and anything else
-	hasRecalled        bool // the values of earlier inputs count, too
+	hasRows, hasOthers bool // the facts mapping.ObjectPayloads and mapping.OtherPayloads
+	hasRecalled        bool // some stored values were looked at
 	hasStoredEmpty     bool // the topic has an empty value from an earlier input
 	hasWarned          bool
+}
+
+func newEmptyPayloads(inner format, s *Settings) *emptyPayloads {
+	return &emptyPayloads{
+		format: inner, settings: s,
+		hasRows: mapping.HasFact(s.Findings, mapping.ObjectPayloads), hasOthers: mapping.HasFact(s.Findings, mapping.OtherPayloads),
+	}
 }
 
 func (f *emptyPayloads) Next(rec *Record) error {
@@ -39,11 +46,7 @@ func (f *emptyPayloads) Next(rec *Record) error {
 		m := &rec.Messages[i]
 		switch {
 		case !isEmpty(m.Value):
-			hadRows := f.hasRows
 			f.see(m.Value)
-			if f.hasRows && !hadRows {
-				f.doubtTrusted()
-			}
 		case s.HasEvents() || s.mapsValues():
 			if m.Key != nil {
 				m.Value = nil
@@ -86,28 +89,26 @@ func (f *emptyPayloads) judge(rec *Record, m *segments.Message) error {
 	return nil
 }
 
-// doubtTrusted is called for the first JSON object of an input. It raises a doubt once for a topic whose earlier values were trusted.
-func (f *emptyPayloads) doubtTrusted() {
-	facts := f.settings.Findings
-	if mapping.HasFact(facts, mapping.TrustedEmpty) && !mapping.HasFact(facts, mapping.DoubtedEmpty) {
-		f.settings.doubtInput("an empty payload was stored as a value, but it may be a delete, because JSON objects have followed it; " +
-			"if it is one, set empty_is_tombstone=true")
-		mapping.AddFact(facts, mapping.DoubtedEmpty)
-	}
-}
-
+// see notes the kind of a value. The first JSON object of a topic raises a doubt if empty payloads before it were trusted.
 func (f *emptyPayloads) see(value []byte) {
+	facts := f.settings.Findings
 	switch {
 	case len(value) == 0:
 	case f.hasRows && value[0] == '{': // spares the parsing of each row
 	case isJSONObject(value):
+		if !f.hasRows && mapping.HasFact(facts, mapping.TrustedEmpty) {
+			f.settings.doubtInput("an empty payload was stored as a value, but it may be a delete, because JSON objects have followed it; " +
+				"if it is one, set empty_is_tombstone=true")
+		}
 		f.hasRows = true
-	default:
+		mapping.AddFact(facts, mapping.ObjectPayloads)
+	case !f.hasOthers:
 		f.hasOthers = true
+		mapping.AddFact(facts, mapping.OtherPayloads)
 	}
 }
 
-// recall looks at some values that the topic has, unless this input has had a row.
+// recall looks at some values that the topic has, unless it is known to have rows. Releases up to 0.5.0 and Go programs store no facts.
 func (f *emptyPayloads) recall() error {
 	if f.hasRows || f.hasRecalled {
 		return nil

@@ -153,6 +153,16 @@ type completion struct {
 	isReading bool // the topic, as opposed to writing to it
 	unsent    *unsent
 	held      *held
+
+	hasMarkAfterSnapshot bool // a marked row follows the last row of all snapshots in the segment
+}
+
+// mayShowMarks reports whether the marked rows of the segment still need a snapshot. In an event table, no later row replaces one.
+func (c *completion) mayShowMarks() bool {
+	if c.held.rule.KeepsAll() {
+		return c.hasMarkAfterSnapshot
+	}
+	return c.held.mayShowMarks()
 }
 
 func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*segments.Message) error) (isRewritten bool, _ error) {
@@ -184,7 +194,7 @@ func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*s
 		edit.CopiedFrom = segments.Some(version.Version)
 	}
 	edit.LostValues = manifest.LostValues{
-		Reason: c.unsent.reason, AreHidden: !c.held.mayShowMarks(),
+		Reason: c.unsent.reason, AreHidden: !c.mayShowMarks(),
 		IsLogInexact: c.unsent.isLogInexact || (!c.unsent.isEmpty() && c.rows.Base.HasDoubt(manifest.DoubtRestored)),
 	}
 	if c.held.hasKeptRows {
@@ -236,6 +246,12 @@ func (c *completion) write(ctx context.Context, add func(*segments.Message) erro
 		}
 		if err := c.unsent.offer(number, &row.Message); err != nil {
 			return err
+		}
+		if row.Event == format.SnapshotEnd {
+			c.hasMarkAfterSnapshot = false
+		}
+		if row.Exactness != segments.Exact {
+			c.hasMarkAfterSnapshot = true
 		}
 		if deleted != nil {
 			if err := add(deleted); err != nil {

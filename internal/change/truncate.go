@@ -21,12 +21,15 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 	if err != nil {
 		return err
 	}
-	// The last message tells whether a key has a value, unless a delete has lost by its event time. A needless delete does no harm.
-	join := reconcile.NewJoin(d.run.Topic().Hasher(), fold.Rule(0), d.maxMemory)
+	// The keys and their order must not depend on how much is compacted, so the join folds as a compaction does. It has no values to merge.
+	rule := fold.Rule(0)
+	if d.rule.Keeps() {
+		rule = d.rule
+	}
+	join := reconcile.NewJoin(d.run.Topic().Hasher(), rule, d.maxMemory)
 	defer join.Close()
-	mayNotCount := func(m *segments.Message) bool { return !isLastingDelete(reader.Snapshot(), m) || d.rule.ByEvent() }
 	for m, err := range reader.Messages(ctx) {
-		if err == nil && (fold.HasValue(&m) || !mayNotCount(&m)) {
+		if err == nil && (fold.HasValue(&m) || isLastingDelete(reader.Snapshot(), &m)) {
 			err = join.AddStored(&m)
 		}
 		if err != nil {

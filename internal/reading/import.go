@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json/v2"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -123,6 +124,17 @@ func (i *Import) Findings() *mapping.Findings {
 	}
 	mapping.SetEarlierColumns(&i.findings, i.EarlierColumns)
 	return &i.findings
+}
+
+// MarkFacts returns a function that forgets the facts that records show from now on. Call it before these records are read again, so that
+// none is judged by what follows it. Facts that were stored meanwhile return with the next commit.
+func (i *Import) MarkFacts() (forget func()) {
+	known := mapping.FactsOf(i.Findings())
+	return func() {
+		i.Facts = maps.Clone(known)
+		mapping.ResetFacts(&i.findings, known)
+		clear(i.known)
+	}
 }
 
 // CheckDropped returns an ErrBadInput if a column to drop was in no row, of this import or of an earlier one, or if a

@@ -11,8 +11,9 @@ const (
 	MarksDeletes Fact = "marks_deletes"
 	// TrustedEmpty says that an empty payload of Pulsar was stored without a doubt, because the other values were no JSON objects.
 	TrustedEmpty Fact = "trusted_empty"
-	// DoubtedEmpty says that JSON objects have followed such a payload, and have raised the doubt.
-	DoubtedEmpty Fact = "doubted_empty"
+	// ObjectPayloads and OtherPayloads say that values of Pulsar have been JSON objects, and anything else that is not empty.
+	ObjectPayloads Fact = "object_payloads"
+	OtherPayloads  Fact = "other_payloads"
 	// CurrentSchemas says that values with a schema are not written in schema.Style.IsFormer.
 	CurrentSchemas Fact = "current_schemas"
 	// Reshaped says that this has made a difference, so a release that does not know it would write other values.
@@ -60,4 +61,11 @@ func HasFormerSchemas(f *Findings) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.hasFormerSchemas
+}
+
+// ResetFacts replaces all facts.
+func ResetFacts(f *Findings, facts Facts) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.facts = maps.Clone(facts)
 }

@@ -105,10 +105,25 @@ func NewKeyMaker(paths []Path, takesNull bool) *KeyMaker {
 
 // Key returns the key of a row, which is valid until the next call.
 func (k *KeyMaker) Key(row []byte) ([]byte, error) {
+	if err := k.scan(row); err != nil {
+		return nil, err
+	}
+	return k.finder.keyObject(&k.row, k.paths, &k.key)
+}
+
+// KeyOfFileRow is Key as the rows of files have it: the key of one column is its value. isJSON is as Row.IsKeyJSON.
+func (k *KeyMaker) KeyOfFileRow(row []byte) (key []byte, isJSON bool, _ error) {
+	if err := k.scan(row); err != nil {
+		return nil, false, err
+	}
+	return k.finder.key(&k.row, k.paths, &k.key)
+}
+
+func (k *KeyMaker) scan(row []byte) error {
 	row = bytes.TrimSpace(row)
 	if _, err := k.scanner.Value(row); err != nil {
-		return nil, fmt.Errorf("the row: %w", err)
+		return fmt.Errorf("the row: %w", err)
 	}
 	k.row, k.key = rows.Object{JSON: row, Members: k.scanner.Members}, k.key[:0]
-	return k.finder.keyObject(&k.row, k.paths, &k.key)
+	return nil
 }

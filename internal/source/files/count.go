@@ -37,10 +37,7 @@ func (t *target) checkCount(ctx context.Context, files []*File, accounted int64)
 // checkCountOfFile is checkCount after the import of a file that no cursor had counted.
 func (t *target) checkCountOfFile(ctx context.Context, f *File, r *ingest.Result) error {
 	accounted := r.Messages + r.Duplicates + r.Skipped + r.Rejected
-	if hasRows := t.Format.Key != "" && !t.Format.HasEvents(); !hasRows { // a heartbeat or the marker of a transaction is no message
-		if r.Messages == 0 { // then the result has no lines either
-			return nil
-		}
+	if t.Format.Key == "" && !t.Format.HasEvents() { // the marker of a transaction is no message
 		accounted = max(accounted, r.Lines)
 	}
 	return t.checkCount(ctx, []*File{f}, accounted)
@@ -56,15 +53,22 @@ func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
 	}
 	defer in.Close()
 	text := io.LimitReader(in, f.Size)
-	switch file, isSeekable := in.(Seekable); cmp.Or(s.Format.Name, format.NDJSON) {
+	name := cmp.Or(s.Format.Name, format.NDJSON)
+	if s.Format.HasEvents() { // a heartbeat is no message, and a TRUNCATE is any number of them
+		if name != format.NDJSON && name != format.Debezium {
+			return 0, nil
+		}
+		return recount.JSONLines(text, `"after":{`), nil
+	}
+	switch file, isSeekable := in.(Seekable); name {
 	case format.Parquet:
 		if isSeekable {
 			return recount.Parquet(file, file.Size()), nil
 		}
 	case format.Arrow:
 		return recount.Arrow(text), nil
-	case format.NDJSON, format.Debezium:
-		return recount.JSONLines(text), nil
+	case format.NDJSON:
+		return recount.JSONLines(text, ""), nil
 	case format.CSV:
 		if s.Format.HeaderLine <= 1 {
 			return recount.CSV(text, len(s.Format.Columns) == 0 || s.Format.HeaderLine == 1, limits.AlwaysFits), nil

@@ -37,7 +37,13 @@ func (t *target) input(ctx context.Context, f *File, source string, isOfSeveral 
 			t.warnAbout(f, message)
 		}
 	}
+	var forgetFacts func()
 	return ingest.Input{IsSmall: f.isSmall(), Open: func() (io.ReadCloser, ingest.Settings, error) {
+		if forgetFacts == nil {
+			forgetFacts = t.Saved.MarkFacts()
+		} else {
+			forgetFacts()
+		}
 		in, s, err := t.open(ctx, f, warn)
 		s.Source, s.Observer, s.Format.Warn = source, progress, warn
 		s.Name = f.Name

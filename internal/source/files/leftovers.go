@@ -102,16 +102,13 @@ func (p *planner) skipLeftOvers(pending []*step) {
 	if !p.hasKeys || p.isEventTable { // such rows replace nothing
 		return
 	}
-	isNew := func(load *File) bool {
-		if p.reload != nil {
-			return p.reload.isNew
-		}
-		return slices.ContainsFunc(pending, func(s *step) bool { return s.file == load && !s.isBegun() })
+	if p.reload != nil && !p.reload.isNew {
+		return
 	}
 	firsts := p.pendingFirstParts()
 	for _, s := range pending {
 		load := firsts.replaces(s.file)
-		if load == nil || s.action != addFile || s.move != nil || !isNew(load) {
+		if load == nil || s.action != addFile || s.move != nil {
 			continue
 		}
 		s.action, s.precedes = skipFile, nil

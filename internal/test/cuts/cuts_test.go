@@ -63,6 +63,8 @@ type outcome struct {
 	rows, log []string
 	doubts    []manifest.DoubtKind
 	isRefused bool
+
+	reasons []string // of the doubts; they name files and lines, so they are not compared
 }
 
 // way is one way to cut an input.
@@ -111,12 +113,14 @@ func check(t *testing.T, r *rand.Rand, in input) {
 		if in.isTimeline {
 			got.log, want.log = nil, nil
 		}
-		// A refused cycle does not commit the records before the bad one in its segment.
-		if got.isRefused && want.isRefused && len(got.log) <= len(want.log) && slices.Equal(got.log, want.log[:len(got.log)]) {
+		// A refused cycle does not commit the records before the bad one in its segment, and a step can have many.
+		shorter := min(len(got.log), len(want.log))
+		if got.isRefused && want.isRefused && slices.Equal(got.log[:shorter], want.log[:shorter]) {
 			continue
 		}
 		if got.String() != want.String() {
-			t.Fatalf("%s %s\n%s\n\nwith a cycle for each step:\n%s\n\nwith %s:\n%s", in.options, in.settings, strings.Join(in.story, "\n"), want, w.name, got)
+			t.Fatalf("%s %s\n%s\n\nwith a cycle for each step:\n%s\n%q\n\nwith %s:\n%s\n%q",
+				in.options, in.settings, strings.Join(in.story, "\n"), want, want.reasons, w.name, got, got.reasons)
 		}
 	}
 }
@@ -208,7 +212,7 @@ func (w *world) outcome(column string) (o outcome) {
 	w.Must(err)
 	m := w.Latest("t")
 	for _, d := range m.Doubts {
-		o.doubts = append(o.doubts, d.Kind)
+		o.doubts, o.reasons = append(o.doubts, d.Kind), append(o.reasons, d.Reason)
 	}
 	slices.Sort(o.doubts)
 	for message, err := range source.Read(w.Context(), topic, readerlib.Options{}) {

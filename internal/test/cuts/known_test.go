@@ -160,6 +160,13 @@ func TestWhoRemovesTheFilesOfDMSAcknowledgesThatOnce(t *testing.T) {
 }
 
 func TestTheBeforeImageOfDMSDeletesTheOldKey(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	w.syncs("LOAD00000001.csv", []string{"id,n", "1,1", "2,2"}, "1=1 2=2")
+	w.syncs("20260101-100000000.csv", []string{"Op,id,n,BI_id", "U,7,1,1", "U,2,3,2"}, "2=3 7=1")
+	w.Audits("t", "source", "")
+}
+
+func TestTheBeforeImageOfDMSMayHaveOnlySomeColumnsOfTheKey(t *testing.T) {
 	w := newWorld(t, "key: 'id,part', delete-when: Op=D")
 	w.put("data/LOAD00000001.csv", []byte("id,part,n\n1,a,1\n2,a,2\n"))
 	w.put("data/20260101-100000000.csv", []byte("Op,id,part,n,BI_id\nU,2,a,3,2\nI,5,a,5,\nU,7,a,1,1\n"))

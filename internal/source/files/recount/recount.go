@@ -42,13 +42,15 @@ func Arrow(in io.Reader) (rows int64) {
 	return rows
 }
 
-// JSONLines returns how many whole lines a file has, if each that is not blank is one object from its first to its last byte.
-func JSONLines(in io.Reader) (lines int64) {
+// JSONLines returns how many whole lines of a file contain a text, if each that is not blank is one object from its first to its last byte.
+func JSONLines(in io.Reader, wanted string) (lines int64) {
 	text, done := decompressed(in)
 	defer done()
 	var first, last byte // of the line, without white space
+	isWanted := false
 	for {
 		piece, err := text.ReadSlice('\n')
+		isWanted = isWanted || bytes.Contains(piece, []byte(wanted))
 		if trimmed := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte(byteOrderMark))); len(trimmed) > 0 {
 			if first == 0 {
 				first = trimmed[0]
@@ -61,11 +63,13 @@ func JSONLines(in io.Reader) (lines int64) {
 		case err != nil:
 			return lines
 		case first == '{' && last == '}':
-			lines++
+			if isWanted {
+				lines++
+			}
 		case first != 0:
 			return 0
 		}
-		first, last = 0, 0
+		first, last, isWanted = 0, 0, false
 	}
 }
 

@@ -31,7 +31,7 @@ func TestOnlyPlainFilesAreCounted(t *testing.T) {
 		w := gzip.NewWriter(&packed)
 		_, _ = w.Write([]byte(text))
 		_ = w.Close()
-		if got, inGzip := JSONLines(strings.NewReader(text)), JSONLines(&packed); got != want || inGzip != want {
+		if got, inGzip := JSONLines(strings.NewReader(text), ""), JSONLines(&packed, ""); got != want || inGzip != want {
 			t.Errorf("%.40q has %d lines, and %d in gzip, want %d", text, got, inGzip, want)
 		}
 	}
