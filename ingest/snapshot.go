@@ -107,7 +107,7 @@ func Snapshot(ctx context.Context, t *manifest.Topic, inputs []Input, settings S
 	if err != nil {
 		return s.result, t.Diagnose(ctx, err)
 	}
-	s.result.Rows = int64(s.count)
+	s.result.Rows += int64(s.count)
 	err = conflict.Policy{On: []error{errMoved}, MaxTries: maxComparisons}.Retry(ctx, t, func() error { return s.apply(ctx) })
 	return s.result, err
 }
@@ -231,6 +231,7 @@ func (s *snapshot) omit(ctx context.Context, rec *format.Record, settings Settin
 			left = append(left, m)
 		}
 	}
+	s.result.Rows += int64(len(rec.Messages) - len(left))
 	rec.Messages = left
 	return nil
 }

@@ -114,7 +114,7 @@ func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, 
 	if slices.ContainsFunc(changed, MakesKeys) {
 		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit, EarlierColumns: m.EarlierColumns}
 	}
-	m.Facts, m.Schema = nil, nil // they hold only behind the records that have shown them
+	m.Facts, m.Schema = tablesBeforeResync(m.Facts), nil // the others hold only behind the records that have shown them
 	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}

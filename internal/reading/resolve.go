@@ -59,6 +59,8 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 		return Choice{Way: given}
 	case given.isLog() || given.decodes():
 		c = m.decoding(given, probe)
+	case probe == nil: // a database makes its own keys, however files were read into its topic
+		return Choice{Way: given}
 	default:
 		c = m.undecoded(given, probe)
 	}

@@ -14,11 +14,25 @@ import (
 // tableFact begins such a fact, and is followed by the server, a colon and the table.
 const tableFact = "table:"
 
+// earlierFact begins a tableFact from before a resync. That can keep rows of a table whose events the source no longer has.
+const earlierFact = "earlier_"
+
+// tablesBeforeResync returns the facts with which a resync begins.
+func tablesBeforeResync(facts mapping.Facts) mapping.Facts {
+	kept := make(mapping.Facts)
+	for _, table := range slices.Concat(tablesIn(facts, earlierFact), tablesIn(facts, "")) {
+		if len(kept) < 2 {
+			kept[mapping.Fact(earlierFact+tableFact+table)] = true
+		}
+	}
+	return kept
+}
+
 // AddTable makes the next commit store that the topic has events of a table on a server. Two tables prove that the topic is shared, so
 // further ones are not kept: a database can have thousands of partitions.
 func (i *Import) AddTable(server, table string) {
 	findings := i.Findings()
-	if len(tablesIn(mapping.FactsOf(findings))) < 2 {
+	if len(tablesIn(mapping.FactsOf(findings), "")) < 2 {
 		mapping.AddFact(findings, mapping.Fact(tableFact+server+":"+table))
 	}
 }
@@ -34,12 +48,16 @@ func (i *Import) HasOtherTable(stored Memory, server, table string) bool {
 			return true
 		}
 	}
-	return hasOther(slices.Concat(tablesIn(mapping.FactsOf(i.Findings())), tablesIn(stored.Facts)), server+":"+table)
+	tables := slices.Concat(tablesIn(mapping.FactsOf(i.Findings()), ""), tablesIn(stored.Facts, ""))
+	if !i.IsAgain {
+		tables = append(tables, tablesIn(stored.Facts, earlierFact)...)
+	}
+	return hasOther(tables, server+":"+table)
 }
 
-func tablesIn(facts mapping.Facts) (tables []string) {
+func tablesIn(facts mapping.Facts, prefix string) (tables []string) {
 	for _, fact := range slices.Sorted(maps.Keys(facts)) {
-		if name, isTable := strings.CutPrefix(string(fact), tableFact); isTable {
+		if name, isTable := strings.CutPrefix(string(fact), prefix+tableFact); isTable {
 			tables = append(tables, name)
 		}
 	}

@@ -109,7 +109,10 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	if err := j.checkProgram(before, names); err != nil {
 		return err
 	}
-	wasSuspect := j.suspectOf(ctx, names)
+	wasSuspect, err := j.lookBefore(ctx, names)
+	if err != nil {
+		return err
+	}
 	results, err := j.cycle(ctx, func(env *pipeline.Env) { env.Only = only })
 	if err != nil {
 		return err
@@ -158,18 +161,28 @@ func (j *Job) forgetPending(ctx context.Context, topics []string, cycle []pipeli
 	return lag.ForgetPending(ctx, j.Env.Store, file, topics)
 }
 
-// suspectOf returns which of some topics have doubts. It leaves errors to their repairs.
-func (j *Job) suspectOf(ctx context.Context, topics []string) map[string]bool {
-	isSuspect := make(map[string]bool)
+// lookBefore returns which of some topics have doubts before the first cycle. It asks if that cycle would undo what a person has changed,
+// as it does when it repairs a topic of Postgres. It leaves other errors to the repairs of the topics.
+func (j *Job) lookBefore(ctx context.Context, topics []string) (isSuspect map[string]bool, _ error) {
+	isSuspect = make(map[string]bool)
 	for _, name := range topics {
 		t, err := manifest.Open(ctx, j.Env.Store, name, j.Env.Topics)
 		if err != nil {
 			continue
 		}
 		m, err := t.Latest(ctx)
-		isSuspect[name] = err == nil && len(m.Doubts) > 0
+		if err != nil {
+			continue
+		}
+		isSuspect[name] = len(m.Doubts) > 0
+		comparesAll := m.Postgres != nil && (m.HasDoubt(manifest.DoubtWrongRows) || m.HasDoubt(manifest.DoubtLostValue))
+		if comparesAll && m.EditedIn != 0 && j.File != nil && !j.Env.DryRun {
+			if err := j.Confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return isSuspect
+	return isSuspect, nil
 }
 
 // ErrOtherProgram says that a sync file belongs to the program for another kind of table.

@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -21,10 +22,13 @@ import (
 // chooseSchemaStyle lets a topic keep the shape of its values until it is resynced.
 func (t *Import) chooseSchemaStyle(ctx context.Context) (err error) {
 	areFormer := t.Saved.HasFormerSchemas(t.Latest)
+	var memory reading.Memory
 	if of := t.Env.ResyncOf; of != nil {
-		var memory reading.Memory
 		memory, err = reading.Of(ctx, of)
 		areFormer = t.Env.IsAudit && memory.HasFormerSchemas(of)
+	} else if t.ResetReading { // it has emptied Saved, and changes no stored value
+		memory, err = reading.Of(ctx, t.Latest)
+		areFormer = memory.HasFormerSchemas(t.Latest)
 	}
 	mapping.SetFormerSchemas(t.Saved.Findings(), areFormer)
 	return err
@@ -88,15 +92,21 @@ func schemaOf(rec *format.Record) *evolution.Schema {
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	own, newest, facts := schemaOf(rec), g.into.Saved.Schema, g.into.Saved.Findings()
+	if err := g.checkDropped(own); err != nil {
+		return false, err
+	}
 	if newest != nil && !own.IsLike(newest) {
 		mapping.AddFact(facts, mapping.SeveralRecords)
 		g.pass(rec, nil)
 		return true, nil
 	}
 	if newest != nil && !own.Follows(newest) {
-		if own.ID == newest.ID && own.Rules.Equal(newest.Rules) {
+		switch {
+		case own.ID == newest.ID && own.Rules.Equal(newest.Rules):
 			g.pass(rec, nil)
-		} else {
+		case m.Settings.Fold == manifest.FoldPartial:
+			g.pass(rec, newest.Rules.ForUpdates())
+		default:
 			g.pass(rec, newest.Rules)
 		}
 		return true, nil
@@ -110,6 +120,17 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 	return true, nil
 }
 
+// checkDropped returns an error if a schema has renamed a column to drop, and would store it under its new name.
+func (g *schemaGuard) checkDropped(s *evolution.Schema) error {
+	for _, column := range g.settings.Format.Drop {
+		path, _ := mapping.ParsePath(column) // the settings were validated
+		if name := s.Rules.NewName(path); name != "" {
+			return option.Errorf("%w: a schema has renamed %q to %q, so add that to {drop}", ingest.ErrBadInput, path, name)
+		}
+	}
+	return nil
+}
+
 func (g *schemaGuard) pass(rec *format.Record, rules *evolution.Rules) {
 	r := &reader{rules: rules, types: new(rules.ApplyToType(*rec.Types))}
 	if g.rules == nil {
@@ -121,6 +142,7 @@ func (g *schemaGuard) pass(rec *format.Record, rules *evolution.Rules) {
 
 func (g *schemaGuard) passNewest(rec *format.Record, own *evolution.Schema) {
 	clear(g.rules)
+	own.Replace(g.into.Saved.Schema)
 	g.into.Saved.SetSchema(own)
 	g.pass(rec, nil)
 }

@@ -5,6 +5,8 @@ package evolution
 import (
 	"bytes"
 	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"hash/crc32"
 	"reflect"
 	"slices"
 
@@ -21,6 +23,9 @@ type Schema struct {
 
 	// FormerNames are the aliases of the record.
 	FormerNames []string `json:"former_names,omitempty"`
+
+	// Replaced has the checksums of the rules of the schemas that were the newest before this one.
+	Replaced []uint32 `json:"replaced,omitempty"`
 }
 
 // IsLike reports whether two schemas are versions of one record.
@@ -28,9 +33,27 @@ func (s *Schema) IsLike(other *Schema) bool {
 	return s.Name == other.Name || slices.Contains(s.FormerNames, other.Name) || slices.Contains(other.FormerNames, s.Name)
 }
 
-// Follows reports whether s is a later version than another one. Without different ids, only new rules show that.
+// Follows reports whether s is a later version than another one. An alias of the other's field shows that, and else the ids do. Without
+// these, it is later if its rules are new.
 func (s *Schema) Follows(other *Schema) bool {
-	return s.ID > other.ID || (s.ID == other.ID && s.Rules != nil && !s.Rules.Equal(other.Rules))
+	switch {
+	case s.Rules.renames(other.Rules) != other.Rules.renames(s.Rules):
+		return s.Rules.renames(other.Rules)
+	case s.ID != other.ID:
+		return s.ID > other.ID
+	}
+	return s.Rules != nil && !s.Rules.Equal(other.Rules) && !slices.Contains(other.Replaced, s.Rules.checksum())
+}
+
+// Replace notes that s has become the newest schema after another one, which may be nil.
+func (s *Schema) Replace(other *Schema) {
+	if other == nil {
+		return
+	}
+	s.Replaced = other.Replaced
+	if sum := other.Rules.checksum(); !other.Rules.Equal(s.Rules) && !slices.Contains(s.Replaced, sum) {
+		s.Replaced = append(slices.Clip(s.Replaced), sum)
+	}
 }
 
 // Rules describe a record, a list or a map. They have only what changes anything.
@@ -49,6 +72,46 @@ type Field struct {
 
 // Equal takes nil, too.
 func (r *Rules) Equal(other *Rules) bool { return reflect.DeepEqual(r, other) }
+
+func (r *Rules) checksum() uint32 {
+	text, _ := json.Marshal(r) // its defaults are valid JSON
+	return crc32.ChecksumIEEE(text)
+}
+
+// renames reports whether a field has an alias that other rules know as the name of a field.
+func (r *Rules) renames(other *Rules) bool {
+	return other != nil && slices.ContainsFunc(other.Fields, func(f Field) bool { return r.NewName([]string{f.Name}) != "" })
+}
+
+// NewName returns the name of the field whose alias is at a path, or "". r may be nil.
+func (r *Rules) NewName(path []string) string {
+	if r == nil || len(path) == 0 {
+		return ""
+	}
+	for _, f := range r.Fields {
+		if f.Name == path[0] {
+			return f.Inner.NewName(path[1:])
+		}
+	}
+	for _, f := range r.Fields {
+		if slices.Contains(f.Aliases, path[0]) {
+			return f.Name
+		}
+	}
+	return r.Each.NewName(path)
+}
+
+// ForUpdates returns the rules for a value whose missing fields keep their older values, and so get no defaults. r may be nil.
+func (r *Rules) ForUpdates() *Rules {
+	if r == nil {
+		return nil
+	}
+	updates := &Rules{Fields: slices.Clone(r.Fields), Each: r.Each}
+	for i := range updates.Fields {
+		updates.Fields[i].Default = nil
+	}
+	return updates
+}
 
 // Apply returns a value as the rules read it. It is the same slice if nothing changes. r may be nil.
 func (r *Rules) Apply(value []byte) []byte {

@@ -216,6 +216,9 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 		}
 		lacking = f.lackingColumns(h)
 		hasOperation := !f.lacksOperation(h, lacking)
+		if lacking > 0 && f.skipsAList(len(names)-lacking) {
+			return errorAt(h.line, "several columns were added at once, and it has only some of them; first sync with the {columns} that this file has, and then add the others")
+		}
 		if earlier := f.earlierNames(len(names) - lacking); lacking > 0 && earlier != nil {
 			names, lacking = earlier, 0
 		}
@@ -337,6 +340,21 @@ func (f *csvFile) earlierNames(columns int) []string {
 		}
 	}
 	return nil
+}
+
+// skipsAList reports whether a file with so many columns lies between two lists of names, and lacks a column that was not added at the end.
+func (f *csvFile) skipsAList(columns int) bool {
+	lists := append(slices.Clip(f.EarlierColumns), f.Columns)
+	at := slices.IndexFunc(lists, func(list []string) bool { return len(list) >= columns })
+	if at < 1 || len(lists[at]) == columns {
+		return false
+	}
+	for i, name := range lists[at-1] {
+		if now := slices.Index(lists[at], name); now >= 0 && now != i {
+			return true
+		}
+	}
+	return false
 }
 
 // beginsAlike reports whether the first rows all have an operation if the very first one has. Otherwise that letter is a value.

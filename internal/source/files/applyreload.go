@@ -12,6 +12,13 @@ import (
 func (e *execution) applyReload(ctx, working context.Context, r *reload) error {
 	e.raise(r.doubt)
 	e.width = 0
+	if r.isNew { // it is later than all files so far, so it is narrower only if a column was dropped
+		stored, _, err := e.Latest.Source(ctx, e.plan.set.width())
+		if err != nil {
+			return err
+		}
+		e.width = min(int(stored.Lines), len(e.Format.Columns))
+	}
 	settings := e.snapshotSettings(ctx)
 	settings.AllowMassDelete, settings.AllowEmpty = true, r.isNew
 	settings.IsOld = !r.isNew

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -70,8 +71,12 @@ func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
 	case format.NDJSON:
 		return recount.JSONLines(text, ""), nil
 	case format.CSV:
-		if s.Format.HeaderLine <= 1 {
-			return recount.CSV(text, len(s.Format.Columns) == 0 || s.Format.HeaderLine == 1, limits.AlwaysFits), nil
+		key, _, _ := strings.Cut(s.Format.Key, ",")
+		switch s.Format.HeaderLine {
+		case 0:
+			return recount.CSV(text, s.Format.Columns, key, limits.AlwaysFits), nil
+		case 1:
+			return recount.CSV(text, nil, "", limits.AlwaysFits), nil
 		}
 	}
 	return 0, nil

@@ -98,17 +98,24 @@ func leftOverDoubt(f, load *File) manifest.Doubt {
 }
 
 // skipLeftOvers supersedes the unread files that a new full load replaces. It follows planReload.
-func (p *planner) skipLeftOvers(pending []*step) {
+func (p *planner) skipLeftOvers(pending []*step) error {
 	if !p.hasKeys || p.isEventTable { // such rows replace nothing
-		return
+		return nil
 	}
 	if p.reload != nil && !p.reload.isNew {
-		return
+		return nil
 	}
 	firsts := p.pendingFirstParts()
 	for _, s := range pending {
 		load := firsts.replaces(s.file)
 		if load == nil || s.action != addFile || s.move != nil {
+			continue
+		}
+		isCurrent, err := p.isCurrentInResyncedTopic(s.file)
+		if err != nil {
+			return err
+		}
+		if isCurrent {
 			continue
 		}
 		s.action, s.precedes = skipFile, nil
@@ -118,6 +125,17 @@ func (p *planner) skipLeftOvers(pending []*step) {
 			p.openingDoubt = leftOverDoubt(s.file, load)
 		}
 	}
+	return nil
+}
+
+// isCurrentInResyncedTopic reports whether a file counts in the topic of a resync or an audit. That topic has compared the rows of the
+// load, so it knows if only the time of the load is new.
+func (p *planner) isCurrentInResyncedTopic(f *File) (bool, error) {
+	if p.resyncOf == nil {
+		return false, nil
+	}
+	state, isKnown, err := p.resyncOf.get(p.set.state(f.ID))
+	return isKnown && !noteOf(state).IsSuperseded, err
 }
 
 // doubtIfEmptied plans a doubt if new change files are all that a folder of DMS has. For a TRUNCATE, DMS removes the table's files, and

@@ -101,6 +101,8 @@ type planSettings struct {
 	mergesColumns bool // its fold is partial
 	hasKeys       bool // the options or the topic's memory name a key
 	columns       int  // the most that the topic remembers of files without a header
+
+	resyncOf storedSources // the sources of the topic that the import is compared with, or nil
 }
 
 // planSettings returns those of the import.
@@ -134,7 +136,11 @@ func (t *target) plan(ctx context.Context, listing Found) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return makePlan(listing.Files, inv, t.planSettings(), fileProbe{ctx, t})
+	settings := t.planSettings()
+	if t.Env.ResyncOf != nil {
+		settings.resyncOf = versionSources{ctx, t.Env.ResyncOf}
+	}
+	return makePlan(listing.Files, inv, settings, fileProbe{ctx, t})
 }
 
 // tracks reports whether the source is a set, or becomes one with a listing. That takes several local files, or one object.
@@ -216,7 +222,9 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	if p.refusal != nil {
 		return p.plan, nil
 	}
-	p.skipLeftOvers(pending)
+	if err := p.skipLeftOvers(pending); err != nil {
+		return nil, err
+	}
 	if err := p.doubtIfEmptied(pending); err != nil {
 		return nil, err
 	}

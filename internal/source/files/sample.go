@@ -44,6 +44,9 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		}
 		settings := j.formatOf(ctx, f)
 		settings.IsFullLoad, settings.MayBeNarrow = f.isFullLoad(), new(target).mayBeNarrow(f)
+		if sample.IsOfDMS && len(settings.Columns) > 0 && len(settings.DeleteWhen) == 0 { // so a full load may lack the first column
+			settings.DeleteWhen = []string{settings.Columns[0] + "=D"}
+		}
 		if err := sample.ReadInput(ctx, j.Job, limit/len(picked)+1, in, settings); err != nil {
 			return sample, f.blame(err)
 		}

@@ -24,13 +24,25 @@ import (
 // deleted the key. Otherwise it is the same, unless the log has missed a delete and an insert.
 func (r *importer) isErased(ctx context.Context) (bool, error) {
 	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), r.key)
-	if !isErased || erasure.WasDeleted || slices.Contains(r.endedErasures, erasure.Digest) {
+	if !isErased {
 		return false, err
+	}
+	if erasure.WasDeleted || slices.Contains(r.endedErasures, erasure.Digest) {
+		if r.hasNewPartition() {
+			r.to.Doubts.Raise(manifest.DoubtUnerased, "a row of an erased key came with a new partition; it is the erased row if that partition was only detached")
+		}
+		return false, nil
 	}
 	if r.plan.gap != "" || r.start.HasDoubt(manifest.DoubtLogGap) {
 		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a repair has left out rows of erased keys, which the database may have written again while changes were missed")
 	}
 	return true, nil
+}
+
+// hasNewPartition reports whether the table has a partition that it lacked at the last commit. Detaching it has looked like deleting its rows.
+func (r *importer) hasNewPartition() bool {
+	isNew := func(part catalog.Part) bool { return !slices.Contains(r.state.cursor.Table.PartOIDs, part.OID) }
+	return r.state.cursor != nil && r.definition.IsPartitioned() && slices.ContainsFunc(r.definition.Parts, isNew)
 }
 
 // endErasure notes that a message shows that the database no longer has the erased row of its key, if there was one.

@@ -55,27 +55,34 @@ func framed(id int, fields ...any) []byte {
 func avroVersions(r *rand.Rand) input {
 	type order struct{ name, currency string }
 	var records []record
-	orders, newest := make(map[string]order), 1
+	orders, newest, fold := make(map[string]order), 1, pick(r, "fold: last", "fold: partial")
 	for n := range 8 {
 		key, id, next := fmt.Sprint("k", r.IntN(4)), 1+r.IntN(min(3, 1+n/2)), order{fmt.Sprint("n", n), "EUR"}
 		value := framed(id, next.name)
 		if id > 1 {
 			next.currency = "USD"
 			value = framed(id, next.name, next.currency)
+		} else if fold == "fold: partial" && newest > 1 {
+			next.currency = orders[key].currency
+		}
+		for key, o := range orders { // a newer schema gives its default to the stored rows
+			if id > newest && o.currency == "" {
+				orders[key] = order{o.name, "EUR"}
+			}
 		}
 		records, orders[key], newest = append(records, record{[]byte(key), value}), next, max(newest, id)
 	}
 	var rows []string
 	for key, o := range orders {
-		rows = append(rows, key+"="+[]string{
+		rows = append(rows, key+"="+strings.ReplaceAll([]string{
 			fmt.Sprintf(`{"name":%q}`, o.name),
 			fmt.Sprintf(`{"name":%q,"currency":%q}`, o.name, o.currency),
 			fmt.Sprintf(`{"title":%q,"currency":%q}`, o.name, o.currency),
-		}[newest-1])
+		}[newest-1], `,"currency":""`, ""))
 	}
 	slices.Sort(rows)
 	return input{
-		steps: len(records), story: storyOf(records), settings: []string{pick(r, "fold: last", "fold: partial")},
+		steps: len(records), story: storyOf(records), settings: []string{fold},
 		rows:  func(*world) []string { return rows },
 		start: func(w *world) (string, func(from, to int)) { return inKafka(w.registry(orderSchemas...), records)(w) },
 	}

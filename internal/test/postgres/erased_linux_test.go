@@ -94,3 +94,19 @@ func TestSelectFindsADeleteAfterARestoreAndAMigration(t *testing.T) {
 	d.cycle("t", 1)
 	d.Equal("the version of the last edit", d.Latest("public.t").EditedIn, 0)
 }
+
+func TestAnErasedRowThatReturnsWithItsPartitionIsADoubt(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.selects()
+	const attach = "alter table t attach partition low for values from (0) to (10)"
+	d.sql("create table t (id int primary key, n int) partition by range (id); create table low (like t including all)", attach,
+		"create table high partition of t for values from (10) to (20); insert into t values (1, 1), (11, 1)")
+	d.Sync("")
+	d.erases("t", jobs.EraseOptions{}, "1")
+	for _, statement := range []string{"alter table t detach partition low", attach} {
+		d.sql(statement)
+		d.Sync("")
+	}
+	d.DoubtsOf("public.t", manifest.DoubtUnerased)
+}

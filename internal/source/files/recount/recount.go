@@ -75,9 +75,13 @@ func JSONLines(in io.Reader, wanted string) (lines int64) {
 
 const byteOrderMark = "\ufeff"
 
-// CSV returns how many whole rows a file has, if all have the same number of cells. Rows without any value, and those that repeat the
-// header, do not count. maxRowBytes limits its memory.
-func CSV(in io.Reader, hasHeader bool, maxRowBytes int64) (rows int64) {
+// titleRows is how many rows an import searches for the header.
+const titleRows = 102
+
+// CSV returns how many whole rows a file has, if all have the same number of cells. columns names those of a file without a header, and key
+// is a column that a header must have, or "". Rows without any value, totals and repeated headers do not count. Nor do the first rows,
+// unless the very first one is clearly the header. maxRowBytes limits the memory.
+func CSV(in io.Reader, columns []string, key string, maxRowBytes int64) (rows int64) {
 	text, done := decompressed(in)
 	defer done()
 	if head, _ := text.Peek(len(byteOrderMark)); string(head) == byteOrderMark {
@@ -90,8 +94,12 @@ func CSV(in io.Reader, hasHeader bool, maxRowBytes int64) (rows int64) {
 	row := &rowReader{in: text, left: maxRowBytes}
 	r := csv.NewReader(row)
 	r.Comma, r.ReuseRecord = delimiterOf(head), true
-	var header []string
-	for {
+	header, isPlain := columns, true
+	hasKey := func(cells []string) bool {
+		return slices.ContainsFunc(cells, func(cell string) bool { return strings.EqualFold(strings.TrimSpace(cell), key) })
+	}
+	mayBeHeaders := make(map[string]bool) // the first rows of a file that is not plain
+	for number := 1; ; number++ {
 		cells, err := r.Read()
 		row.left = maxRowBytes
 		switch {
@@ -101,13 +109,28 @@ func CSV(in io.Reader, hasHeader bool, maxRowBytes int64) (rows int64) {
 			return rows
 		case err != nil, len(cells) < 2:
 			return 0
-		case hasHeader && header == nil:
+		}
+		cells[0] = strings.TrimPrefix(cells[0], byteOrderMark)
+		joined, label := strings.Join(cells, ""), strings.ToLower(cells[0])
+		if len(columns) == 0 && number == 1 {
 			header = slices.Clone(cells)
-		case strings.TrimSpace(strings.Join(cells, "")) != "" && !slices.Equal(cells, header):
+			isPlain = !slices.ContainsFunc(cells, isBlank) && !strings.ContainsAny(label, "#=") && (key == "" || hasKey(cells))
+			continue
+		}
+		if len(columns) == 0 && number == 2 && key != "" && hasKey(cells) {
+			isPlain = false
+		}
+		if !isPlain && number <= titleRows {
+			mayBeHeaders[joined] = true
+		}
+		isHeader := slices.Equal(cells, header) || mayBeHeaders[joined]
+		if !isHeader && !isBlank(joined) && !strings.Contains(label, "total") {
 			rows++
 		}
 	}
 }
+
+func isBlank(text string) bool { return strings.TrimSpace(text) == "" }
 
 // delimiterOf returns the usual delimiter that the first line has most often.
 func delimiterOf(head []byte) rune {

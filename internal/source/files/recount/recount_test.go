@@ -13,11 +13,16 @@ func TestOnlyPlainFilesAreCounted(t *testing.T) {
 		"id;n\r\n1;\"a\nb\"\r\n\r\n;\r\nid;n\r\n": 1,
 		"\ufeff\"id\",n\n1,2\n3,4":                1, // the last row may be unfinished
 		"title\nid,n\n1,2\n":                      0,
-		"id,n\n1,2,3\n":                           0,
-		"id,n\n1,5\" disk\n":                      0,
-		"i\x00d\x00,\x00n\x00\n\x001\x00,\x00\n":  0,
+		"Report,\nid,n\n1,2\n":                    0,
+		"sep=,\nid,n\n1,2\n":                      0,
+		"id,All\nid,n\n1,2\n":                     0,
+		"Report,\nid,n\n" + strings.Repeat("1,2\n", 100) + "3,4\nid,n\n": 1,
+		"id,n\n1,2\n\ufeffid,n\nTotal,2\n":                               1,
+		"id,n\n1,2,3\n":                                                  0,
+		"id,n\n1,5\" disk\n":                                             0,
+		"i\x00d\x00,\x00n\x00\n\x001\x00,\x00\n":                         0,
 	} {
-		if got := CSV(strings.NewReader(text), true, 1<<20); got != want {
+		if got := CSV(strings.NewReader(text), nil, "id", 1<<20); got != want {
 			t.Errorf("%q has %d rows, want %d", text, got, want)
 		}
 	}

@@ -1,0 +1,37 @@
+package postgres
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/repair"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestCyclesGoOnAfterAManualImportAndARepairAsksBeforeItUndoesThat(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.begin()
+	name := filepath.Join(t.TempDir(), "rows.ndjson")
+	d.Must(os.WriteFile(name, []byte(`{"id":9}`+"\n"), 0o600))
+	var options source.Options
+	d.Must(drivers.Assign(&options, "key=id"))
+	drivers.SetInput(&options, name)
+	d.Must(drivers.Ingest(t.Context(), "public.t", options, source.Env{Store: d.Store}))
+	d.sql("update t set v = 'later' where id = 1")
+	d.Sync("")
+	d.Equal("the extra rows", d.Audit("public.t").Extra, 1)
+
+	file, env, err := d.Open(pipeline.Env{})
+	d.Must(err)
+	declined := errors.New("no")
+	job := repair.Job{File: file, Env: env, Confirm: func(string) error { return declined }}
+	d.Equal("the error of the repair", job.Run(t.Context(), "public.t", func(repair.Result) {}), declined)
+	d.DoubtsOf("public.t", manifest.DoubtWrongRows)
+}
