@@ -127,13 +127,12 @@ func (i *Import) Findings() *mapping.Findings {
 }
 
 // MarkFacts returns a function that forgets the facts that records show from now on. Call it before these records are read again, so that
-// none is judged by what follows it. Facts that were stored meanwhile return with the next commit.
+// none is judged by what follows it.
 func (i *Import) MarkFacts() (forget func()) {
 	known := mapping.FactsOf(i.Findings())
 	return func() {
 		i.Facts = maps.Clone(known)
 		mapping.ResetFacts(&i.findings, known)
-		clear(i.known)
 	}
 }
 

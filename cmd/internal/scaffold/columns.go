@@ -107,8 +107,11 @@ func (p profile) onlyIdentifier() *column {
 		return c.isNested || len(c.values) < p.rows || !identifierName().MatchString(c.name)
 	}
 	unique := slices.DeleteFunc(slices.Clone(p.columns), isOther)
-	if len(unique) != 1 || p.rows < 3 { // two different values are no evidence
+	if len(unique) != 1 || p.rows < 2 {
 		return nil
+	}
+	if mayBeForeignKey := strings.HasSuffix(strings.ToLower(unique[0].name), "id"); mayBeForeignKey && p.rows < 3 {
+		return nil // two different values are no evidence
 	}
 	return unique[0]
 }

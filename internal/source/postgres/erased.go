@@ -90,10 +90,10 @@ func (r *selectImporter) findErasedAndGone(ctx context.Context) error {
 }
 
 // addRewrittenRows adds the rows of erased keys that the database has written again, as a change would bring them back. A transaction that
-// was open at the last snapshot has an earlier id than some that it has shown. So of a row with such an id, it is not known which it is.
+// was open at the last snapshot has an earlier id than some that it has shown. A row with such an id may be the erased one, so it stays out.
 func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
 	defer clear(r.leftOut)
-	isNew, bound := writtenSince(r.planned.newSince), selectionOf(r.state.cursor).Bound
+	isNew := writtenSince(r.planned.newSince)
 	for _, part := range r.definition.Parts {
 		if !slices.Contains(r.planned.keptParts, part.OID) {
 			continue
@@ -102,12 +102,6 @@ func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
 			err := r.scanRows(ctx, part, ids, isNew, func(at place, row []pgoutput.Value) error {
 				return cmp.Or(r.nextStep(ctx, false), r.addCopied(ctx, part.OID, at.row, row, rowMigrated))
 			})
-			if err == nil && bound != 0 && bound < r.planned.newSince {
-				err = r.scanRows(ctx, part, ids, writtenSince(bound)+" and not "+isNew, func(place, []pgoutput.Value) error {
-					r.to.Doubts.Raise(manifest.DoubtErasedRows, "a row of an erased key was left out, which a transaction may have written after the erasure")
-					return nil
-				})
-			}
 			if err != nil {
 				return err
 			}

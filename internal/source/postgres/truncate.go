@@ -158,11 +158,19 @@ func (r *importer) deleteStored(ctx context.Context, choose func(keys [][]byte) 
 }
 
 func (r *importer) deleteKeys(ctx context.Context, keys [][]byte) error {
+	isResumed := r.feed.method != bySelect && r.state.cursor != nil && r.state.cursor.Copy.IsActive // it no longer knows its former parts
+	mayHaveLostPartition := len(r.plan.next.FormerParts) > 0 || (isResumed && r.definition.IsPartitioned())
 	for _, key := range keys {
 		if err := r.nextStep(ctx, false); err != nil {
 			return err
 		}
-		if err := r.addDelete(ctx, key); err != nil {
+		var err error
+		if mayHaveLostPartition { // the row may return with it
+			err = r.add(ctx, key, nil, nil)
+		} else {
+			err = r.addDelete(ctx, key)
+		}
+		if err != nil {
 			return err
 		}
 	}

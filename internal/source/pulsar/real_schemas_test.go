@@ -252,6 +252,6 @@ func TestRealDeletedSchemasMakeBadRecordsAndLaterOnesAreUsed(t *testing.T) {
 		m.send("d=\x08 e=\x02\x02 b=")
 		_, err := m.try()
 		m.must(err)
-		m.hasLive(`c={"id":3,"day":4} d={"id":4} e={"id":1,"day":1}`)
+		m.hasLive(`c={"id":3,"day":4} d={"id":4,"day":0} e={"id":1,"day":1}`) // d has the first schema, and gets the default
 	}
 }

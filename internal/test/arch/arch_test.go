@@ -45,7 +45,7 @@ var onlyIn = map[string][]string{
 	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "internal/source/files/recount", "columns", "delta", "publish", "internal/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
 	"github.com/apache/iceberg-go":     {"cmd/compact-iceberg"},
 	module + "cmd/compact-iceberg":     {"cmd/compact-iceberg"},
-	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "delta", "internal/test/tabletest", "internal/test/pipelinetest"},
+	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "internal/source/files/recount", "delta", "internal/test/tabletest", "internal/test/pipelinetest"},
 	module + "segments/parquet":        {"cmd/internal/compact", "cmd/internal/reader", "cmd/compact-iceberg", "publish", "erase", "internal/audit", "internal/test/tabletest"},
 	"github.com/aws/aws-sdk-go-v2":     {"objstore/s3", "kafka"},
 	"github.com/aws/smithy-go":         {"objstore/s3"},

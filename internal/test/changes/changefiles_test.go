@@ -67,7 +67,10 @@ func (f *changeFiles) steps() []step {
 	return append(f.db.alterations(), []step{
 		{weight: 10, take: func() { f.deliver(f.write()) }},
 		{weight: 2, take: f.move},
-		{weight: 1, take: f.clearAway},
+		{weight: 1, take: func() {
+			f.w.hasClearedFolder = true
+			f.clearAway()
+		}},
 		{weight: 1, take: f.reload},
 		{weight: 1, take: func() { f.deliver(f.showHalfWritten()) }},
 		{weight: 1, take: f.removeHalfWritten, misbehaves: true},

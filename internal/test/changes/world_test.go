@@ -41,6 +41,8 @@ type feed interface {
 
 // world is a source, a sync file with one entry, and a store with the topic "t".
 type world struct {
+	hasClearedFolder bool // imported files were removed
+
 	*testing.T
 	seed    uint64
 	rand    *rand.Rand
@@ -322,16 +324,43 @@ func (w *world) check(isLazy bool) {
 			w.feed.synced()
 			return
 		}
+		if w.acknowledgesRemovedFiles(r) {
+			round--
+			continue
+		}
 		switch {
-		case w.excuse == "":
+		case w.excuse == "" && !w.lacksRuleForDeletes(r):
 			w.fail("the source has behaved well, but the topic is %s: %v %v", r.Health, r.Doubts, r.Err)
 		case isLazy:
 			return
 		case round == maxRemedies:
 			w.fail("after %d remedies the topic is still %s: %v %v", round, r.Health, r.Doubts, r.Err)
 		}
+		if w.lacksRuleForDeletes(r) {
+			w.entry["delete-when"], w.excuse = "Op=D", "the sync file gets the rule that a doubt has asked for"
+			continue
+		}
 		w.repair(r, round)
 	}
+}
+
+// acknowledgesRemovedFiles answers the one question that a source can get although it behaves well: a folder of DMS that a person has
+// cleared looks as after a TRUNCATE. It reports whether there was that doubt.
+func (w *world) acknowledgesRemovedFiles(r ledgerfold.Synced) bool {
+	for _, d := range r.Doubts {
+		if d.Kind == manifest.DoubtEmptiedFolder && w.hasClearedFolder {
+			_, err := w.topic().Acknowledge(w.Context(), d.Kind)
+			w.must(err)
+			w.tell("acknowledge emptied_folder")
+			return true
+		}
+	}
+	return false
+}
+
+// lacksRuleForDeletes reports whether a cycle rightly asks for the delete-when of DMS, which the sync file may have lost long before.
+func (w *world) lacksRuleForDeletes(r ledgerfold.Synced) bool {
+	return w.entry["delete-when"] == "" && strings.Contains(fmt.Sprint(r.Doubts), "add delete-when Op=D")
 }
 
 // audit checks that a table which is right raises no alarm.

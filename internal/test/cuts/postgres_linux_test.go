@@ -43,7 +43,8 @@ func statements(r *rand.Rand, server *peers.Database, options string) input {
 			}
 		},
 		rows: func(*world) []string {
-			return slices.Sorted(slices.Values(db.Query(`select '{"id":' || id || '}=' || n from t`)))
+			rows := db.Query(`select id || '=' || n from t`) // an empty result has one empty line
+			return slices.Sorted(slices.Values(strings.Fields(strings.Join(rows, " "))))
 		},
 	}
 }

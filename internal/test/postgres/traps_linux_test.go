@@ -306,7 +306,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.Text = strings.Replace(d.Text, "//postgres:", "//"+role+":", 1)
 			d.fails(pipeline.Env{}, "ALTER ROLE "+role+" REPLICATION;")
 			d.sql("alter role " + role + " replication")
-			d.fails(pipeline.Env{}, "row security would hide rows", "ALTER ROLE "+role+" BYPASSRLS;")
+			d.fails(pipeline.Env{}, "row security may hide rows", "ALTER ROLE "+role+" BYPASSRLS;")
 			d.sql("alter role " + role + " bypassrls")
 			d.Equal("it is denied", errors.Is(d.fails(pipeline.Env{}, "GRANT SELECT ON public.t TO "+role+";"), failure.ErrDenied), true)
 			d.Equal("the slots", d.slot("slot_name"), "")
