@@ -36,9 +36,10 @@ func (s *Schema) IsLike(other *Schema) bool {
 // Follows reports whether s is a later version than another one. An alias of the other's field shows that, and else the ids do. Without
 // these, it is later if its rules are new.
 func (s *Schema) Follows(other *Schema) bool {
+	renames, isRenamed := s.Rules.renames(other.Rules), other.Rules.renames(s.Rules)
 	switch {
-	case s.Rules.renames(other.Rules) != other.Rules.renames(s.Rules):
-		return s.Rules.renames(other.Rules)
+	case renames != isRenamed:
+		return renames
 	case s.ID != other.ID:
 		return s.ID > other.ID
 	}

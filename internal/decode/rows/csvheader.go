@@ -333,11 +333,8 @@ func (f *csvFile) earlierNames(columns int) []string {
 	if at < 0 || len(f.EarlierColumns[at]) >= len(f.Columns) {
 		return nil
 	}
-	names := f.EarlierColumns[at][:columns]
-	for i, name := range names {
-		if now := slices.Index(f.Columns, name); now >= 0 && now != i {
-			return names
-		}
+	if names := f.EarlierColumns[at][:columns]; hasMovedName(names, f.Columns) {
+		return names
 	}
 	return nil
 }
@@ -346,11 +343,13 @@ func (f *csvFile) earlierNames(columns int) []string {
 func (f *csvFile) skipsAList(columns int) bool {
 	lists := append(slices.Clip(f.EarlierColumns), f.Columns)
 	at := slices.IndexFunc(lists, func(list []string) bool { return len(list) >= columns })
-	if at < 1 || len(lists[at]) == columns {
-		return false
-	}
-	for i, name := range lists[at-1] {
-		if now := slices.Index(lists[at], name); now >= 0 && now != i {
+	return at > 0 && len(lists[at]) > columns && hasMovedName(lists[at-1], lists[at])
+}
+
+// hasMovedName reports whether a later list has a name of an earlier one in another place.
+func hasMovedName(earlier, later []string) bool {
+	for i, name := range earlier {
+		if now := slices.Index(later, name); now >= 0 && now != i {
 			return true
 		}
 	}
