@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -129,17 +130,15 @@ func (c *cycle) sourceOf(topic string) *spec {
 func (c *cycle) findOrigins(ctx context.Context, only string) (errs []error) {
 	c.origins = make(map[string]string)
 	for _, name := range c.listing.Names() {
-		for _, suffix := range []string{manifest.HistorySuffix, ".changes"} {
-			origin, hasSuffix := strings.CutSuffix(name, suffix)
-			if !hasSuffix || !c.listing.Has(origin) || (only != "" && only != name) {
-				continue
-			}
-			m, err := source.NewJob(source.Options{}, source.Env{Store: c.Store, Topics: c.Topics}).LatestOf(ctx, name)
-			if err != nil {
-				errs = append(errs, fmt.Errorf("topic %q: %w", name, err))
-			} else if m != nil && m.IsHistory() {
-				c.origins[name] = origin
-			}
+		origin, mayBeHistory := names.Origin(name)
+		if !mayBeHistory || !c.listing.Has(origin) || (only != "" && only != name) {
+			continue
+		}
+		m, err := source.NewJob(source.Options{}, source.Env{Store: c.Store, Topics: c.Topics}).LatestOf(ctx, name)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("topic %q: %w", name, err))
+		} else if m != nil && m.IsHistory() {
+			c.origins[name] = origin
 		}
 	}
 	return errs
