@@ -93,13 +93,17 @@ func (r *selectImporter) findErasedAndGone(ctx context.Context) error {
 // was open at the last snapshot has an earlier id than some that it has shown. A row with such an id may be the erased one, so it stays out.
 func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
 	defer clear(r.leftOut)
-	isNew := writtenSince(r.planned.newSince)
 	for _, part := range r.definition.Parts {
 		if !slices.Contains(r.planned.keptParts, part.OID) {
 			continue
 		}
 		for ids := range slices.Chunk(r.leftOut[part.OID], 10_000) {
-			err := r.scanRows(ctx, part, ids, isNew, func(at place, row []pgoutput.Value) error {
+			var list []string
+			for _, id := range ids {
+				list = append(list, fmt.Sprintf(`"(%d,%d)"`, id>>pageBits, id&(1<<pageBits-1)))
+			}
+			part.Filter = fmt.Sprintf("ctid = any('{%s}') and %s", strings.Join(list, ","), writtenSince(r.planned.newSince))
+			err := r.scan(ctx, region{parts: []catalog.Part{part}}, r.layout, func(at place, row []pgoutput.Value) error {
 				return cmp.Or(r.nextStep(ctx, false), r.addCopied(ctx, part.OID, at.row, row, rowMigrated))
 			})
 			if err != nil {
@@ -108,14 +112,4 @@ func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// scanRows calls use for the rows of a part that have some ids, and meet a condition.
-func (r *selectImporter) scanRows(ctx context.Context, part catalog.Part, ids []uint64, condition string, use func(place, []pgoutput.Value) error) error {
-	var list []string
-	for _, id := range ids {
-		list = append(list, fmt.Sprintf(`"(%d,%d)"`, id>>pageBits, id&(1<<pageBits-1)))
-	}
-	part.Filter = fmt.Sprintf("ctid = any('{%s}') and %s", strings.Join(list, ","), condition)
-	return r.scan(ctx, region{parts: []catalog.Part{part}}, r.layout, use)
 }
