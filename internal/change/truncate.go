@@ -57,7 +57,7 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 			return &appender.RefusedKeyError{Err: errors.New("it deletes more keys than one entry can hold")}
 		}
 		count++
-		return join.Emit(reconcile.Place{Number: held.Number}, segments.Message{Key: held.Key})
+		return join.Emit(reconcile.Place{Number: held.Winner}, segments.Message{Key: held.Key})
 	})
 	if err != nil {
 		return err

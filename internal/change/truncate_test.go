@@ -17,6 +17,12 @@ func TestTruncateDeletesEachKeyThatHasARowInTheOrderOfTheRows(t *testing.T) {
 	})
 }
 
+func TestTheOrderOfATruncateIgnoresMessagesThatHaveLost(t *testing.T) {
+	to := newTopic(t, "fold=first")
+	to.send(insert(1, 1, "A"), insert(2, 2, "B"), update(3, 1, "C"), truncate(4))
+	to.wantLog("1=A, 2=B, 1=C, 1 deleted, 2 deleted")
+}
+
 func TestOnlyLaterRowsSurviveATruncateUnderEachFold(t *testing.T) {
 	for _, setting := range []string{"fold=last", "fold=first", "fold=partial", "order=event_time"} {
 		t.Run(setting, func(t *testing.T) {

@@ -52,6 +52,7 @@ type State struct {
 
 	Identity            Identity
 	FirstNumber, Number uint64          // of the first and the last message
+	Winner              uint64          // the number of the message that has given the state
 	Published           segments.Millis // the latest publish time of all
 
 	memory []byte            // of the message and the note
@@ -88,6 +89,7 @@ func (s *State) add(rule fold.Rule, r *spill.Record) {
 	case fold.Merge:
 		next.Value = fold.Merged(s.Value, next.Value)
 	}
+	s.Winner = r.Key[2]
 	s.memory = pack(s.memory[:0], &next, note)
 	s.Message, s.Note = unpack(s.memory)
 }
