@@ -203,7 +203,7 @@ func (r *run) pendingKeys(ctx context.Context, now *manifest.Manifest) (changedK
 func (r *run) pendingRows(ctx context.Context, now *manifest.Manifest, keys [][]byte) iter.Seq2[segments.Message, error] {
 	version := readerlib.Numbered(now.Version)
 	if now.IsEventTable() {
-		return source.Read(ctx, r.Topic, readerlib.Options{View: readerlib.Compacted, Version: version, Start: readerlib.After(r.table.basis.Horizon)})
+		return source.Read(ctx, r.Topic, readerlib.Options{View: readerlib.Compacted, Version: version, Start: readerlib.After(r.table.basis.Horizon.EndOfEntry())})
 	}
 	return func(yield func(segments.Message, error) bool) {
 		for some := range slices.Chunk(keys, 4096) {
@@ -229,12 +229,13 @@ func (r *run) changingKeys(ctx context.Context, before *manifest.Manifest) (keyS
 	return changed.digests, err
 }
 
-// keysAfter returns errStale if the keys are too many for the memory, or if the table has no column that would find their rows.
+// keysAfter returns the keys that follow an entry. It returns errStale if they are too many for the memory, or if the table has no
+// column that would find their rows.
 func (r *run) keysAfter(ctx context.Context, m *manifest.Manifest, after segments.Position) (c changedKeys, err error) {
 	const entryBytes = 128
 	room := reconcile.SorterBytes(r.Memory)
 	seen := make(map[string]bool)
-	for message, err := range source.Read(ctx, r.Topic, readerlib.Options{Version: readerlib.Numbered(m.Version), Start: readerlib.After(after), HeadersOnly: true}) {
+	for message, err := range source.Read(ctx, r.Topic, readerlib.Options{Version: readerlib.Numbered(m.Version), Start: readerlib.After(after.EndOfEntry()), HeadersOnly: true}) {
 		switch {
 		case err != nil:
 			return c, err

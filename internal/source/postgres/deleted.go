@@ -50,7 +50,7 @@ func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) e
 	if reader.Snapshot().IsEventTable() { // its compacted rows repeat their keys
 		return errEnough
 	}
-	if err := reader.Seek(ctx, readerlib.After(reader.Snapshot().Horizon)); err != nil {
+	if err := reader.Seek(ctx, readerlib.After(reader.Snapshot().Horizon.EndOfEntry())); err != nil {
 		return err
 	}
 	isLive, room := make(map[string]bool), reconcile.SorterBytes(r.to.Env.MaxMemory)

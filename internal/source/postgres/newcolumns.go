@@ -93,7 +93,7 @@ func (n *newColumnRepair) readTopic(ctx context.Context) error {
 
 func (n *newColumnRepair) readRecent(ctx context.Context, reader *readerlib.Reader, version *manifest.Manifest) error {
 	const rowBytes = 64
-	if err := reader.Seek(ctx, readerlib.After(version.Horizon)); err != nil {
+	if err := reader.Seek(ctx, readerlib.After(version.Horizon.EndOfEntry())); err != nil {
 		return err
 	}
 	for m, err := range reader.Messages(ctx) {
