@@ -48,7 +48,8 @@ func (p *progress) noteRead(i int, result *ingest.Result) {
 	if s.file.stream != nil || (s.file.piece != nil && !s.file.piece.IsLast) {
 		return
 	}
-	r.IsEmpty = result.State == ingest.Empty && s.lines == 0
+	showsEmptyTable := s.file.isFullLoad() && s.file.Size > 0 // so the next full load is a second one
+	r.IsEmpty = result.State == ingest.Empty && s.lines == 0 && !showsEmptyTable
 	r.IsSuperseded = r.IsSuperseded && result.Messages == 0
 	r.IsLeftOver = r.IsLeftOver && !r.wasRead // it was written again
 	r.isUpToDate = result.Lacks == 0 && !result.Waits

@@ -64,7 +64,7 @@ type outcome struct {
 	doubts    []manifest.DoubtKind
 	isRefused bool
 
-	reasons []string // of the doubts; they name files and lines, so they are not compared
+	reasons []string // of the doubts and the refusal; they name files and lines, so they are not compared
 }
 
 // way is one way to cut an input.
@@ -156,6 +156,9 @@ func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
 
 	o := w.outcome(in.column)
 	o.isRefused = err != nil
+	if o.isRefused {
+		o.reasons = append(o.reasons, err.Error())
+	}
 	if o.isRefused || len(o.doubts) > 0 || len(o.log) == 0 {
 		return o
 	}

@@ -73,6 +73,18 @@ func TestATruncateBeforeASecondTableAlsoPassesAnAudit(t *testing.T) {
 	w.Audits("t", "source", "")
 }
 
+func TestTheDeletesOfATruncateArePendingOnlyUntilTheyArePublished(t *testing.T) {
+	for _, fold := range []string{"last", "all"} {
+		t.Run(fold, func(t *testing.T) {
+			w := newWorld(t, "format: debezium, set: {fold: "+fold+"}")
+			w.syncs("1.json", []string{eventLine("c", "a", 1, 1), eventLine("t", "a", 0, 2)}, "")
+			a := w.Audit("t")
+			w.Must(a.Err)
+			w.Equal("the pending keys", a.PendingKeys, int64(0))
+		})
+	}
+}
+
 func TestTheNullOfALateDeleteKeepsTheNewerRow(t *testing.T) {
 	w := newWorld(t, "format: debezium, set: {order: event_time}")
 	w.syncs("1.json", []string{eventLine("c", "a", 1, 9), eventLine("d", "a", 1, 5)}, "1=9")
@@ -112,6 +124,17 @@ func TestChangesOfDMSFromBeforeALoadAreNotApplied(t *testing.T) {
 	w.SyncWith(pipeline.Env{Resync: "t"}, "")
 	w.syncs(w.writesAgo(time.Minute), []string{"Op,id,n", "I,2,2"}, "1=1 2=2")
 	w.Equal("the warnings about the column Op", strings.Contains(w.Logged.String(), "no row has the column"), false)
+}
+
+func TestTheLoadAfterAnEmptyOneReplacesTheTable(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	w.writesAgo(9 * time.Hour)
+	w.put("data/LOAD00000001.csv", []byte("id,n\n"))
+	change := w.writesAgo(8 * time.Hour)
+	w.syncs(change, []string{"Op,id,n", "I,1,1"}, "1=1")
+	w.Must(w.In.Delete(w.Context(), "data/"+change))
+	w.writesAgo(time.Hour)
+	w.syncs("LOAD00000001.csv", []string{"id,n"}, "")
 }
 
 func TestACopyOfADMSFolderKeepsItsChanges(t *testing.T) {
