@@ -151,6 +151,8 @@ func (t *task) look(ctx context.Context) {
 		t.needs.create = true
 		t.needs.update = true
 		t.result.Set = t.source.settings
+	case t.backlog.IsRefused:
+		t.needs.create = true
 	default:
 		return
 	}

@@ -155,6 +155,10 @@ type Backlog struct {
 	IsEmpty bool   // the source has nothing so far, as a folder without files
 	State   string // stays the same as long as the source does
 
+	// IsRefused comes with an error that names a table of the source which cannot be followed. Its topic is created empty, so
+	// that the list of topics has every table.
+	IsRefused bool
+
 	Absence  string // why it is empty, unless it is a folder
 	Position string // in the log of a database, at which the topic stands once it has the backlog
 

@@ -221,6 +221,7 @@ func (t *table) beginBacklog(ctx context.Context, job *source.Job, m *manifest.M
 		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, s, nil
 	}
 	b.IsGone, b.Retained = t.IsGone(), t.feed.retained
+	b.IsRefused = t.definition.Refusal != "" && t.feed.method != bySelect && !t.definition.IsUnlogged
 	var memory reading.Memory
 	if m != nil && len(t.unknownDrops) > 0 {
 		if memory, err = reading.Of(ctx, m); err != nil {

@@ -46,7 +46,10 @@ func TestATableHasTheRowsOfSelectStarOrIsRefused(t *testing.T) {
 		},
 		"replication refuses a parent": func(d *database) {
 			d.sql(family, "create publication lake for table only t")
-			d.fails(pipeline.Env{}, "chunks.one", "inherited-rows")
+			for range 2 {
+				d.fails(pipeline.Env{}, "chunks.one", "inherited-rows")
+				d.Equal("whether the topic is empty", d.Latest("public.t").Last.IsNone(), true)
+			}
 			d.read("inherited-rows: omit")
 			d.Sync("")
 			d.matches("t", "select * from only t")
