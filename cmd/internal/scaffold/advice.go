@@ -65,6 +65,10 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	if err := a.detectEncoding(ctx); err != nil {
 		return advice{}, err
 	}
+	if a.sample.HasSeveralTables {
+		return advice{}, source.Usagef("%s has several tables of AWS DMS", a.match.Options.From).
+			WithHint("name the folder of a schema, which has a folder for each table, without {topic}")
+	}
 	if err := a.adviseCSV(ctx); err != nil {
 		return advice{}, err
 	}

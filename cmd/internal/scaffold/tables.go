@@ -28,8 +28,9 @@ const maxComparedSeries = 50
 
 // tablesIn returns the series of a folder if they are different tables, and otherwise nil.
 func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]series, error) {
-	o.EachEntry = true
-	entries, err := drivers.For(&o).Discover(ctx, o, shared)
+	each := o
+	each.EachEntry = true
+	entries, err := drivers.For(&each).Discover(ctx, each, shared)
 	if errors.As(err, new(*source.UsageError)) || errors.Is(err, source.ErrMissing) {
 		return nil, nil // it is no folder, or the sample says what is wrong with it
 	}
@@ -49,6 +50,9 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 	if len(all) < 2 {
 		return nil, nil
 	}
+	if hasTablesOfDMS(ctx, o, shared) {
+		return all, nil
+	}
 	var seen [][]string
 	for _, s := range all[:min(len(all), maxComparedSeries)] {
 		a := advisor{match: s.entries[0], limit: minSampleSize}
@@ -66,6 +70,16 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 		seen = append(seen, columns)
 	}
 	return nil, nil
+}
+
+// hasTablesOfDMS reports whether the names of the files in a folder show several tables. A later sample reports any error.
+func hasTablesOfDMS(ctx context.Context, folder source.Options, shared *source.Shared) bool {
+	whole, err := drivers.For(&folder).Discover(ctx, folder, shared)
+	if err != nil || len(whole) != 1 {
+		return false
+	}
+	a := advisor{match: whole[0], limit: minSampleSize}
+	return a.detectEncoding(ctx) == nil && a.sample.HasSeveralTables
 }
 
 // isSingle reports whether the series is one file or folder, whose name has no date.

@@ -48,41 +48,52 @@ func (f *File) home() string {
 	return r.root + strings.Join(slices.DeleteFunc(strings.Split(f.folder()[len(r.root):], "/"), isArchive), "/")
 }
 
-// inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other
-// files in and below the folder of the load.
-func inOrderOfDMS(files []*File) (sorted []*File) {
-	loads := make(map[string][]*File)
-	var all []*File
+// tablesOfDMS says to which tables the files of a listing belong.
+type tablesOfDMS struct {
+	allLoads []*File
+	loads    map[string][]*File // by their homes
+	owners   map[*File]string   // of the change files: the nearest folder with a full load, or "/"
+	isOne    bool               // perhaps with its partitions, or with some files moved to another folder
+}
+
+func findTablesOfDMS(files []*File) tablesOfDMS {
+	t := tablesOfDMS{loads: make(map[string][]*File), owners: make(map[*File]string), isOne: true}
 	for _, f := range files {
 		if f.isFullLoad() {
-			loads[f.home()] = append(loads[f.home()], f)
-			all = append(all, f)
+			t.loads[f.home()] = append(t.loads[f.home()], f)
+			t.allLoads = append(t.allLoads, f)
 		}
 	}
-	tables := make(map[*File]string) // of the change files: the nearest folder with a full load, or "/"
-	owners := make(map[string]bool)
+	folders := make(map[string]bool)
 	for _, f := range files {
 		if !f.isChangeFile() {
 			continue
 		}
-		tables[f] = "/"
+		t.owners[f] = "/"
 		for folder := range foldersOf(f.home()) {
-			if loads[folder] != nil {
-				tables[f] = folder
+			if t.loads[folder] != nil {
+				t.owners[f] = folder
 			}
 		}
-		owners[tables[f]] = true
+		folders[t.owners[f]] = true
 	}
-	delete(owners, "/")
-	isOneTable := true // perhaps with its partitions, or with some files moved to another folder
-	for owner := range owners {
-		isOneTable = isOneTable && !slices.ContainsFunc(all, func(load *File) bool { return !strings.HasPrefix(load.home(), owner) })
+	delete(folders, "/")
+	for owner := range folders {
+		t.isOne = t.isOne && !slices.ContainsFunc(t.allLoads, func(load *File) bool { return !strings.HasPrefix(load.home(), owner) })
 	}
+	return t
+}
+
+// inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other
+// files in and below the folder of the load.
+func inOrderOfDMS(files []*File) (sorted []*File) {
+	tables := findTablesOfDMS(files)
+	all, loads := tables.allLoads, tables.loads
 	tableOf := func(f *File) string {
-		if isOneTable && tables[f] != "" {
+		if tables.isOne && tables.owners[f] != "" {
 			return "/"
 		}
-		return tables[f]
+		return tables.owners[f]
 	}
 	rearrange(files, tableOf, func(changes []*File) { sortBy(changes, commitKey) })
 	if len(all) == 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
@@ -31,6 +32,7 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	}
 	all := len(files)
 	sample.IsOfDMS = !slices.ContainsFunc(files, func(f *File) bool { return !f.isOfDMS() })
+	sample.HasSeveralTables = sample.IsOfDMS && !findTablesOfDMS(files).isOne
 	if sample.IsOfDMS && slices.ContainsFunc(files, (*File).isFullLoad) { // only there is each key once
 		files = slices.DeleteFunc(slices.Clone(files), (*File).isChangeFile)
 	}
@@ -38,17 +40,25 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	sample.IsPartial = len(picked) < all
 	areDated := true
 	for _, f := range picked {
-		in, err := f.open(ctx)
-		if err != nil {
-			return sample, err
-		}
 		settings := j.formatOf(ctx, f)
 		settings.IsFullLoad, settings.MayBeNarrow = f.isFullLoad(), new(target).mayBeNarrow(f)
-		if sample.IsOfDMS && len(settings.Columns) > 0 && len(settings.DeleteWhen) == 0 { // so a full load may lack the first column
-			settings.DeleteWhen = []string{settings.Columns[0] + "=D"}
+		read := func() error {
+			in, err := f.open(ctx)
+			if err != nil {
+				return err
+			}
+			return f.blame(sample.ReadInput(ctx, j.Job, limit/len(picked)+1, in, settings))
 		}
-		if err := sample.ReadInput(ctx, j.Job, limit/len(picked)+1, in, settings); err != nil {
-			return sample, f.blame(err)
+		err := read()
+		mayLackOperation := f.isFullLoad() && len(settings.Columns) > 1 && len(settings.DeleteWhen) == 0
+		if errors.Is(err, format.ErrBadInput) && mayLackOperation {
+			settings.Columns = settings.Columns[1:]
+			if read() == nil {
+				err = nil
+			}
+		}
+		if err != nil {
+			return sample, err
 		}
 		export := boundsOf(f.ID[len(routeOf(f).root):]).byDate
 		sample.Exports = append(sample.Exports, export)
