@@ -29,12 +29,14 @@ func tablesBeforeResync(facts mapping.Facts) mapping.Facts {
 }
 
 // AddTable makes the next commit store that the topic has events of a table on a server. Two tables prove that the topic is shared, so
-// further ones are not kept: a database can have thousands of partitions.
-func (i *Import) AddTable(server, table string) {
+// further ones are not kept: a database can have thousands of partitions. It returns false from then on.
+func (i *Import) AddTable(server, table string) (isKept bool) {
 	findings := i.Findings()
-	if len(tablesIn(mapping.FactsOf(findings), "")) < 2 {
+	isKept = len(tablesIn(mapping.FactsOf(findings), "")) < 2
+	if isKept {
 		mapping.AddFact(findings, mapping.Fact(tableFact+server+":"+table))
 	}
+	return isKept
 }
 
 // HasOtherTable reports whether a table other than the given one has events in this import or in a stored memory.

@@ -15,6 +15,7 @@ import (
 type tableGuard struct {
 	into          *Import
 	server, table string // of the last event that was new
+	hasEnough     bool   // further tables would prove nothing
 }
 
 func concernsWholeTable(rec *format.Record) bool {
@@ -23,14 +24,14 @@ func concernsWholeTable(rec *format.Record) bool {
 
 func (g *tableGuard) Knows(rec *format.Record) bool {
 	isOfLastTable := rec.Table == g.table && record.NotesOf(rec).Server == g.server
-	return rec.Table == "" || (isOfLastTable && !concernsWholeTable(rec))
+	return rec.Table == "" || ((isOfLastTable || g.hasEnough) && !concernsWholeTable(rec))
 }
 
 func (g *tableGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	notes := record.NotesOf(rec)
 	g.server, g.table = notes.Server, rec.Table
 	if notes.TruncatesIn == nil { // a TRUNCATE leaves no rows, and a refused one may be the last record that is read
-		g.into.Saved.AddTable(g.server, g.table)
+		g.hasEnough = !g.into.Saved.AddTable(g.server, g.table)
 	}
 	if !concernsWholeTable(rec) {
 		return true, nil

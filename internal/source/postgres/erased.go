@@ -27,7 +27,7 @@ func (r *importer) isErased(ctx context.Context) (bool, error) {
 	if !isErased {
 		return false, err
 	}
-	if erasure.WasDeleted || slices.Contains(r.endedErasures, erasure.Digest) {
+	if r.hasEnded(erasure) {
 		if r.hasNewPartition() {
 			r.to.Doubts.Raise(manifest.DoubtUnerased, "a row of an erased key came with a new partition; it is the erased row if that partition was only detached")
 		}
@@ -51,10 +51,28 @@ func (r *importer) endErasure(ctx context.Context, m *segments.Message) error {
 		return nil
 	}
 	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), m.Key)
-	if isErased && !erasure.WasDeleted && !slices.Contains(r.endedErasures, erasure.Digest) {
-		r.endedErasures = append(r.endedErasures, erasure.Digest)
+	if isErased && !r.hasEnded(erasure) {
+		r.endedErasures.add(erasure.Digest)
 	}
 	return err
+}
+
+func (r *importer) hasEnded(e manifest.Erasure) bool {
+	return e.WasDeleted || r.endedErasures.has[e.Digest]
+}
+
+// digestList is a set that keeps its order, so that a mark can share its beginning. The zero value is empty.
+type digestList struct {
+	all []segments.Digest
+	has map[segments.Digest]bool
+}
+
+func (l *digestList) add(d segments.Digest) {
+	if l.has == nil {
+		l.has = make(map[segments.Digest]bool)
+	}
+	l.all = append(l.all, d)
+	l.has[d] = true
 }
 
 // findErasedAndGone ends the erasures whose keys the table lacks. A sweep cannot find these, because the topic lacks them too. It scans the
@@ -84,7 +102,8 @@ func (r *selectImporter) findErasedAndGone(ctx context.Context) error {
 		return err
 	}
 	for digest := range waiting {
-		r.endedErasures, r.mustSave = append(r.endedErasures, digest), true
+		r.endedErasures.add(digest)
+		r.mustSave = true
 	}
 	return nil
 }

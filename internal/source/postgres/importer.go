@@ -23,7 +23,7 @@ import (
 // Nobody may see half of that. A small import is therefore one commit. Any other is one transaction of the topic, which stays open
 // through kills and across cycles, until an import reaches the end of its window with nothing left to copy.
 type importer struct {
-	endedErasures []segments.Digest // see erased.go
+	endedErasures digestList // see erased.go
 
 	appender.NoCursor
 	*table
@@ -272,7 +272,7 @@ func (r *importer) event() format.EventKind {
 }
 
 func (r *importer) mark() mark {
-	return mark{r.cursor.Clone(), r.isComplete, r.latentGaps, slices.Clip(r.endedErasures)}
+	return mark{r.cursor.Clone(), r.isComplete, r.latentGaps, slices.Clip(r.endedErasures.all)}
 }
 
 func (r *importer) Mark() {
