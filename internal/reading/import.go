@@ -163,7 +163,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 		return manifest.Reading{}, err
 	}
 	i.Memory, i.changes = i.with(c.Way), true
-	i.EarlierColumns = withColumns(i.EarlierColumns, c.Columns)
+	i.EarlierColumns = i.EarlierColumns.With(c.Columns)
 	i.Spelling, i.Drop = cmp.Or(i.Spelling, spelling), union(i.Drop, c.Drop)
 	if !i.known[text] {
 		if err := i.join(text, after); err != nil {
@@ -219,6 +219,7 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 		known := other.find(w.isLike)
 		fits = fits && (known == nil || known.Value == w.Value && known.hasSchema() == w.hasSchema() && (!w.isLog() || w.mapsAs(*known)))
 		other = other.with(w)
+		other.EarlierColumns = other.EarlierColumns.With(w.Columns)
 	}
 	if !fits {
 		return fmt.Errorf("%w: another import has just read topic %q in another way", manifest.ErrConflict, m.Name)

@@ -22,6 +22,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -59,7 +60,7 @@ type Memory struct {
 	Schema *evolution.Schema `json:"avro,omitzero"`
 
 	// EarlierColumns has the lists of Way.Columns with which files were read, one for each length, shortest first; see columns.go.
-	EarlierColumns [][]string `json:"earlier_columns,omitempty"`
+	EarlierColumns colname.Lists `json:"earlier_columns,omitempty"`
 
 	// TimeUnit is the unit of event times that are numbers.
 	TimeUnit eventtime.Unit `json:"time_unit,omitzero"`
@@ -118,7 +119,7 @@ func parse(text string, m *manifest.Manifest) (memory Memory, err error) {
 		return memory, fmt.Errorf("how topic %q is read: %w: %v", m.Name, manifest.ErrUnsupported, err)
 	}
 	for _, w := range memory.Ways {
-		memory.EarlierColumns = withColumns(memory.EarlierColumns, w.Columns)
+		memory.EarlierColumns = memory.EarlierColumns.With(w.Columns)
 	}
 	return memory, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -53,7 +54,7 @@ func (o Options) hasSame(earlier Options, name string) bool {
 	case name == "delete_when" || name == "null_text":
 		return slices.Equal(union(o.list(name), nil), union(earlier.list(name), nil))
 	case name == "columns": // older files lack the columns that were added
-		return hasAddedColumns(earlier.list(name), o.list(name))
+		return colname.HasAdded(earlier.list(name), o.list(name))
 	}
 	return false
 }

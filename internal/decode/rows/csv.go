@@ -7,6 +7,7 @@ import (
 	"slices"
 	"unicode"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
@@ -29,7 +30,7 @@ type CSV struct {
 	Unsure          func(string) // is told by OpenCSV why it may have taken the wrong line for the header; may be nil
 
 	// EarlierColumns has what Columns were before some were added, shortest first. A narrow file gets the names that it was written with.
-	EarlierColumns [][]string
+	EarlierColumns colname.Lists
 
 	MayBeNarrow func(columns int) bool // with IsFirstOptional: such a file may have only so many of Columns; may be nil
 }

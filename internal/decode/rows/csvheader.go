@@ -216,11 +216,14 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 		}
 		lacking = f.lackingColumns(h)
 		hasOperation := !f.lacksOperation(h, lacking)
-		if lacking > 0 && f.skipsAList(len(names)-lacking) {
-			return errorAt(h.line, "several columns were added at once, and it has only some of them; first sync with the {columns} that this file has, and then add the others")
-		}
-		if earlier := f.earlierNames(len(names) - lacking); lacking > 0 && earlier != nil {
-			names, lacking = earlier, 0
+		if lacking > 0 {
+			earlier := f.EarlierColumns.With(names).Of(len(names) - lacking)
+			if earlier == nil {
+				return errorAt(h.line, "several columns have changed at once, and it lacks some of them; first sync with the {columns} that this file has, and then add the others")
+			}
+			if colname.HasMoved(earlier, names) {
+				names, lacking = earlier, 0
+			}
 		}
 		if !hasOperation {
 			f.Warn(fmt.Sprintf("the rows have one cell less than --columns names, and are read without %q, as a full load of AWS DMS", names[0]))
@@ -324,36 +327,6 @@ func (f *csvFile) lackingColumns(h *candidate) int {
 		return 0
 	}
 	return len(f.Columns) - columns
-}
-
-// earlierNames returns the names of a narrow file with so many columns, or nil if these are the first of Columns. A name that Columns no
-// longer has was corrected, so only a name in another place shows that a column was added before it.
-func (f *csvFile) earlierNames(columns int) []string {
-	at := slices.IndexFunc(f.EarlierColumns, func(list []string) bool { return len(list) >= columns })
-	if at < 0 || len(f.EarlierColumns[at]) >= len(f.Columns) {
-		return nil
-	}
-	if names := f.EarlierColumns[at][:columns]; hasMovedName(names, f.Columns) {
-		return names
-	}
-	return nil
-}
-
-// skipsAList reports whether a file with so many columns lies between two lists of names, and lacks a column that was not added at the end.
-func (f *csvFile) skipsAList(columns int) bool {
-	lists := append(slices.Clip(f.EarlierColumns), f.Columns)
-	at := slices.IndexFunc(lists, func(list []string) bool { return len(list) >= columns })
-	return at > 0 && len(lists[at]) > columns && hasMovedName(lists[at-1], lists[at])
-}
-
-// hasMovedName reports whether a later list has a name of an earlier one in another place.
-func hasMovedName(earlier, later []string) bool {
-	for i, name := range earlier {
-		if now := slices.Index(later, name); now >= 0 && now != i {
-			return true
-		}
-	}
-	return false
 }
 
 // beginsAlike reports whether the first rows all have an operation if the very first one has. Otherwise that letter is a value.
