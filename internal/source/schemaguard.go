@@ -87,6 +87,9 @@ func (r *reader) apply(rec *format.Record) {
 func schemaOf(rec *format.Record) *evolution.Schema {
 	own := *record.NotesOf(rec).Schema
 	own.Rules = own.Rules.Within(*rec.Types)
+	for _, f := range rec.Types.Fields {
+		own.Fields = append(own.Fields, f.Name)
+	}
 	return &own
 }
 
@@ -122,10 +125,18 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 
 // checkDropped returns an error if a schema has renamed a column to drop, and would store it under its new name.
 func (g *schemaGuard) checkDropped(s *evolution.Schema) error {
+	var paths []mapping.Path
 	for _, column := range g.settings.Format.Drop {
 		path, _ := mapping.ParsePath(column) // the settings were validated
-		if name := s.Rules.NewName(path); name != "" {
-			return option.Errorf("%w: a schema has renamed %q to %q, so add that to {drop}", ingest.ErrBadInput, path, name)
+		paths = append(paths, path)
+	}
+	for _, path := range paths {
+		now := mapping.Path(s.Rules.NewPath(path))
+		covers := func(dropped mapping.Path) bool {
+			return len(dropped) <= len(now) && slices.Equal(dropped, now[:len(dropped)])
+		}
+		if !slices.ContainsFunc(paths, covers) {
+			return option.Errorf("%w: a schema has renamed %q to %q, so add that to {drop}", ingest.ErrBadInput, path, now)
 		}
 	}
 	return nil

@@ -21,6 +21,9 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
+	// Fields are the names of those that the topic stores.
+	Fields []string `json:"fields,omitempty"`
+
 	// FormerNames are the aliases of the record.
 	FormerNames []string `json:"former_names,omitempty"`
 
@@ -36,7 +39,7 @@ func (s *Schema) IsLike(other *Schema) bool {
 // Follows reports whether s is a later version than another one. An alias of the other's field shows that, and else the ids do. Without
 // these, it is later if its rules are new.
 func (s *Schema) Follows(other *Schema) bool {
-	renames, isRenamed := s.Rules.renames(other.Rules), other.Rules.renames(s.Rules)
+	renames, isRenamed := s.renames(other), other.renames(s)
 	switch {
 	case renames != isRenamed:
 		return renames
@@ -79,27 +82,26 @@ func (r *Rules) checksum() uint32 {
 	return crc32.ChecksumIEEE(text)
 }
 
-// renames reports whether a field has an alias that other rules know as the name of a field.
-func (r *Rules) renames(other *Rules) bool {
-	return other != nil && slices.ContainsFunc(other.Fields, func(f Field) bool { return r.NewName([]string{f.Name}) != "" })
+// renames reports whether the other schema has an alias of a field in place of its name.
+func (s *Schema) renames(other *Schema) bool {
+	return slices.ContainsFunc(other.Fields, func(name string) bool {
+		return !slices.Contains(s.Fields, name) && !slices.Contains(other.Fields, s.Rules.NewPath([]string{name})[0])
+	})
 }
 
-// NewName returns the name of the field whose alias is at a path, or "". r may be nil.
-func (r *Rules) NewName(path []string) string {
+// NewPath returns a path with the name of its field in place of each alias. r may be nil.
+func (r *Rules) NewPath(path []string) []string {
 	if r == nil || len(path) == 0 {
-		return ""
+		return path
 	}
-	for _, f := range r.Fields {
-		if f.Name == path[0] {
-			return f.Inner.NewName(path[1:])
-		}
+	at := slices.IndexFunc(r.Fields, func(f Field) bool { return f.Name == path[0] })
+	if at < 0 {
+		at = slices.IndexFunc(r.Fields, func(f Field) bool { return slices.Contains(f.Aliases, path[0]) })
 	}
-	for _, f := range r.Fields {
-		if slices.Contains(f.Aliases, path[0]) {
-			return f.Name
-		}
+	if at < 0 {
+		return r.Each.NewPath(path)
 	}
-	return r.Each.NewName(path)
+	return append([]string{r.Fields[at].Name}, r.Fields[at].Inner.NewPath(path[1:])...)
 }
 
 // ForUpdates returns the rules for a value whose missing fields keep their older values, and so get no defaults. r may be nil.

@@ -87,3 +87,90 @@ func avroVersions(r *rand.Rand) input {
 		start: func(w *world) (string, func(from, to int)) { return inKafka(w.registry(orderSchemas...), records)(w) },
 	}
 }
+
+type avroField struct {
+	Name    string   `json:"name"`
+	Type    string   `json:"type"`
+	Aliases []string `json:"aliases,omitempty"`
+	Default string   `json:"default,omitempty"`
+}
+
+// evolve returns the next version of some fields. It renames one or adds one, and may use a name again that an earlier field has had.
+func evolve(r *rand.Rand, fields []avroField) []avroField {
+	name := pick(r, slices.DeleteFunc([]string{"a", "b", "c", "d", "e", "f", "g"}, func(name string) bool {
+		return slices.ContainsFunc(fields, func(f avroField) bool { return f.Name == name })
+	})...)
+	fields = slices.Clone(fields)
+	for i := range fields {
+		fields[i].Aliases = slices.DeleteFunc(slices.Clone(fields[i].Aliases), func(alias string) bool { return alias == name })
+	}
+	if r.IntN(2) == 0 {
+		return append(fields, avroField{Name: name, Type: "string", Default: "no " + name})
+	}
+	f := &fields[r.IntN(len(fields))]
+	f.Name, f.Aliases = name, append(f.Aliases, f.Name)
+	return fields
+}
+
+// resolve returns the names and values of a row as some fields read them.
+func resolve(row [][2]string, fields []avroField) [][2]string {
+	row = slices.Clone(row)
+	for _, f := range fields {
+		at := slices.IndexFunc(row, func(cell [2]string) bool { return cell[0] == f.Name })
+		if at < 0 {
+			at = slices.IndexFunc(row, func(cell [2]string) bool { return slices.Contains(f.Aliases, cell[0]) })
+		}
+		if at >= 0 {
+			row[at][0] = f.Name
+		} else if f.Default != "" {
+			row = append(row, [2]string{f.Name, f.Default})
+		}
+	}
+	return row
+}
+
+// avroRenames has random versions of a schema. Each begins in its turn, while a producer may still use the one before it.
+func avroRenames(r *rand.Rand) input {
+	versions := [][]avroField{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
+	var records []record
+	stored := make(map[string][][2]string)
+	for n := range 10 {
+		id := len(versions)
+		if id < 5 && n > 0 && r.IntN(2) == 0 {
+			versions = append(versions, evolve(r, versions[id-1]))
+			id++
+			for key, row := range stored {
+				stored[key] = resolve(row, versions[id-1])
+			}
+		} else if id > 1 && r.IntN(3) == 0 {
+			id--
+		}
+		var row [][2]string
+		var values []any
+		for i, f := range versions[id-1] {
+			value := fmt.Sprint(n, ".", i)
+			row, values = append(row, [2]string{f.Name, value}), append(values, value)
+		}
+		key := fmt.Sprint("k", r.IntN(6))
+		records = append(records, record{[]byte(key), framed(id, values...)})
+		stored[key] = resolve(row, versions[len(versions)-1])
+	}
+	var schemas, rows []string
+	for _, fields := range versions {
+		text, _ := json.Marshal(map[string]any{"type": "record", "name": "Row", "fields": fields})
+		schemas = append(schemas, string(text))
+	}
+	for key, row := range stored {
+		var members []string
+		for _, cell := range row {
+			members = append(members, fmt.Sprintf("%q:%q", cell[0], cell[1]))
+		}
+		rows = append(rows, key+"={"+strings.Join(members, ",")+"}")
+	}
+	slices.Sort(rows)
+	return input{
+		steps: len(records), story: slices.Concat(schemas, storyOf(records)),
+		rows:  func(*world) []string { return rows },
+		start: func(w *world) (string, func(from, to int)) { return inKafka(w.registry(schemas...), records)(w) },
+	}
+}

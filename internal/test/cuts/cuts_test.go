@@ -78,7 +78,7 @@ type way struct {
 func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	for name, generate := range map[string]func(*rand.Rand) input{
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
-		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "Avro": avroVersions,
+		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "Avro": avroVersions, "aliases": avroRenames,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
