@@ -108,7 +108,8 @@ func (p *planner) skipLeftOvers(pending []*step) error {
 	firsts := p.pendingFirstParts()
 	for _, s := range pending {
 		load := firsts.replaces(s.file)
-		if load == nil || s.action != addFile || s.move != nil {
+		isOldLoad := p.reload == nil && p.touched[load]
+		if load == nil || isOldLoad || s.action != addFile || s.move != nil {
 			continue
 		}
 		isCurrent, err := p.isCurrentInResyncedTopic(s.file)

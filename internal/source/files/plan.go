@@ -163,6 +163,8 @@ type planner struct {
 	listing []*File
 	inv     *inventory
 	probe   probe
+
+	touched map[*File]bool // parts of the full load that only have another time
 }
 
 // makePlan decides what an import does with each file of a listing. It depends only on its arguments, and changes none of them.

@@ -128,6 +128,7 @@ func (p *planner) planReload() error {
 	if !hasPendingPart || !p.hasKeys { // rows without keys replace nothing
 		return nil
 	}
+	p.touched = make(map[*File]bool)
 	firsts := p.pendingFirstParts()
 	load := listedLoad{planner: p, firsts: firsts, states: make(map[*step]partState)}
 	for i := range p.steps {
@@ -142,6 +143,7 @@ func (p *planner) planReload() error {
 			return err
 		}
 		load.parts, load.states[s] = append(load.parts, s), state
+		p.touched[s.file] = state == partRewritten
 	}
 	r := load.decide()
 	if r == nil {

@@ -137,6 +137,18 @@ func TestTheLoadAfterAnEmptyOneReplacesTheTable(t *testing.T) {
 	w.syncs("LOAD00000001.csv", []string{"id,n"}, "")
 }
 
+func TestALoadThatOnlyHasANewTimeReplacesNoUnreadChange(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	w.writesAgo(9 * time.Hour)
+	w.syncs("LOAD00000001.csv", []string{"id,n", "1,1"}, "1=1")
+	w.put("data/"+w.writesAgo(8*time.Hour), []byte("Op,id,n\nU,1,2\n"))
+	w.writesAgo(time.Hour)
+	w.put("data/LOAD00000001.csv", []byte("id,n\n1,1\n"))
+	w.Must(w.cycle())
+	w.has("n", "1=2")
+	w.Audits("t", "source", "")
+}
+
 func TestACopyOfADMSFolderKeepsItsChanges(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	names := []string{w.writesAgo(5 * time.Hour), w.writesAgo(2 * time.Minute)}
@@ -275,6 +287,23 @@ func TestARenamedFieldOfAvroHasOneColumn(t *testing.T) {
 		w.Must(w.cycle())
 	}
 	w.Equal("the columns", []any{w.column("title"), w.column("currency"), w.column("name")}, "[[x y] [EUR USD] []]")
+}
+
+func TestADroppedFieldStaysDroppedWhenItsParentIsRenamed(t *testing.T) {
+	const place = `{"type":"record","name":"Place","fields":[{"name":"street","type":"string"},{"name":"city","type":"string"}]}`
+	schemas := []string{
+		`{"type":"record","name":"R","fields":[{"name":"addr","type":` + place + `}]}`,
+		`{"type":"record","name":"R","fields":[{"name":"address","aliases":["addr"],"type":` + place + `}]}`,
+	}
+	w := newWorld(t, "")
+	take := w.sends(", drop: [addr.street]", []record{{[]byte("a"), framed(1, "s", "x")}, {[]byte("b"), framed(2, "s", "y")}}, schemas...)
+	take(0, 1)
+	w.Must(w.cycle())
+	take(1, 2)
+	w.Equal("whether the new path is named", strings.Contains(fmt.Sprint(w.cycle()), `to "address.street"`), true)
+	w.Text = strings.Replace(w.Text, "addr.street", "addr.street, address.street", 1)
+	w.SyncWith(pipeline.Env{Resync: "t"}, "")
+	w.has("address", `a={"city":"x"} b={"city":"y"}`)
 }
 
 func TestAJSONSchemaGivesEventsDatesAndDecimals(t *testing.T) {
