@@ -28,7 +28,7 @@ type Sample struct {
 	Exports   []string          // for each part, the dated file or folder that it belongs to; nil unless all have one
 	Warnings  []string          // that an import would give; they quote no data
 
-	// HasSeveralTables says that the files of AWS DMS are in several folders, which have full loads and changes of their own.
+	// HasSeveralTables says that the files of AWS DMS are in the folders of several tables.
 	HasSeveralTables bool
 
 	// MayUseCommas says that the last file is CSV, and that nothing shows another delimiter than the comma.

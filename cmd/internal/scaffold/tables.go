@@ -28,9 +28,8 @@ const maxComparedSeries = 50
 
 // tablesIn returns the series of a folder if they are different tables, and otherwise nil.
 func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]series, error) {
-	each := o
-	each.EachEntry = true
-	entries, err := drivers.For(&each).Discover(ctx, each, shared)
+	o.EachEntry = true
+	entries, err := drivers.For(&o).Discover(ctx, o, shared)
 	if errors.As(err, new(*source.UsageError)) || errors.Is(err, source.ErrMissing) {
 		return nil, nil // it is no folder, or the sample says what is wrong with it
 	}
@@ -50,13 +49,12 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 	if len(all) < 2 {
 		return nil, nil
 	}
-	if hasTablesOfDMS(ctx, o, shared) {
-		return all, nil
-	}
+	areOfDMS := true // each table of a schema has a folder, and they can have the same columns
 	var seen [][]string
 	for _, s := range all[:min(len(all), maxComparedSeries)] {
 		a := advisor{match: s.entries[0], limit: minSampleSize}
 		err := a.detectEncoding(ctx)
+		areOfDMS = areOfDMS && a.sample.IsOfDMS && s.isFolder() && strings.Trim(s.pattern, "*") != ""
 		if errors.Is(err, format.ErrBadInput) {
 			continue // a later sample reports it
 		}
@@ -69,18 +67,13 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 		}
 		seen = append(seen, columns)
 	}
+	if areOfDMS {
+		return all, nil
+	}
 	return nil, nil
 }
 
-// hasTablesOfDMS reports whether the names of the files in a folder show several tables. A later sample reports any error.
-func hasTablesOfDMS(ctx context.Context, folder source.Options, shared *source.Shared) bool {
-	whole, err := drivers.For(&folder).Discover(ctx, folder, shared)
-	if err != nil || len(whole) != 1 {
-		return false
-	}
-	a := advisor{match: whole[0], limit: minSampleSize}
-	return a.detectEncoding(ctx) == nil && a.sample.HasSeveralTables
-}
+func (s series) isFolder() bool { return s.entries[0].Name == path.Base(s.entries[0].Options.From) }
 
 // isSingle reports whether the series is one file or folder, whose name has no date.
 func (s series) isSingle() bool {
@@ -95,7 +88,7 @@ func (s series) match(folder string) *source.Match {
 		return &m
 	}
 	pattern := s.pattern
-	if isFolder := m.Name == path.Base(m.Options.From); isFolder {
+	if s.isFolder() {
 		pattern += "/*"
 	}
 	m.Options.From = files.Below(folder, pattern)

@@ -84,6 +84,12 @@ func findTablesOfDMS(files []*File) tablesOfDMS {
 	return t
 }
 
+// areSeveral also knows tables that have no changes yet. Their loads lie deeper than those of partitions.
+func (t tablesOfDMS) areSeveral() bool {
+	isDeep := func(f *File) bool { return strings.Count(f.home()[len(routeOf(f).root):], "/") > 1 }
+	return !t.isOne || (len(t.owners) == 0 && len(t.loads) > 1 && slices.ContainsFunc(t.allLoads, isDeep))
+}
+
 // inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other
 // files in and below the folder of the load.
 func inOrderOfDMS(files []*File) (sorted []*File) {

@@ -32,7 +32,7 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	}
 	all := len(files)
 	sample.IsOfDMS = !slices.ContainsFunc(files, func(f *File) bool { return !f.isOfDMS() })
-	sample.HasSeveralTables = sample.IsOfDMS && !findTablesOfDMS(files).isOne
+	sample.HasSeveralTables = sample.IsOfDMS && findTablesOfDMS(files).areSeveral()
 	if sample.IsOfDMS && slices.ContainsFunc(files, (*File).isFullLoad) { // only there is each key once
 		files = slices.DeleteFunc(slices.Clone(files), (*File).isChangeFile)
 	}
