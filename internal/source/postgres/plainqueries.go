@@ -55,14 +55,15 @@ func (s *sqlScans) checkEmpty(ctx context.Context, part catalog.Part) error {
 func (t *table) CountRows(ctx context.Context) (int64, error) {
 	s := &sqlScans{feed: t.feed, table: t.definition}
 	defer s.release()
-	n, err := s.countAll(ctx)
+	n, err := s.countAll(ctx, t.omitsInherited)
 	if errors.Is(pauseAfterDDL(err), errPaused) {
 		return 0, fmt.Errorf("%w: %s was altered while it was counted", manifest.ErrConflict, t.definition.SQLName)
 	}
 	return n, classify(err)
 }
 
-func (s *sqlScans) countAll(ctx context.Context) (n int64, err error) {
+// countAll names the table as a user would, so it also counts rows that the scans have left out.
+func (s *sqlScans) countAll(ctx context.Context, omitsInherited bool) (n int64, err error) {
 	if err := s.enter(ctx); err != nil {
 		return 0, err
 	}
@@ -71,7 +72,11 @@ func (s *sqlScans) countAll(ctx context.Context) (n int64, err error) {
 			return 0, err
 		}
 	}
-	query := fmt.Sprintf("select pg_catalog.count(*) from %s where %s", s.table.From, s.table.Filter())
+	from := s.table.SQLName
+	if omitsInherited {
+		from = s.table.From
+	}
+	query := fmt.Sprintf("select pg_catalog.count(*) from %s where %s", from, s.table.Filter())
 	err = s.conn.Scan(ctx, query, nil, func(rows server.Rows, _ int) error {
 		cells, err := rows.AppendCells(nil, 1)
 		if err == nil {
