@@ -54,7 +54,9 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 			continue
 		}
 		result, err := c.audit(ctx, name, c.sourceOf(name))
-		if topic != "" || len(f.sources) > 0 || !errors.Is(err, audit.ErrNoTable) {
+		if topic == "" && errors.Is(err, audit.ErrNoTable) && len(f.sources) > 0 && c.owners[name] == nil && c.origins[name] == "" {
+			c.log.Warn("the topic has neither a source nor a table, so it is not audited", "topic", name)
+		} else if topic != "" || len(f.sources) > 0 || !errors.Is(err, audit.ErrNoTable) {
 			report(name, result, err)
 		}
 		if ctx.Err() != nil {

@@ -109,7 +109,7 @@ func (t *task) look(ctx context.Context) {
 		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
 	case t.match == nil && t.result.HistoryOf == "":
 		t.result.State = Gone
-		if t.source.excludes(t.result.Topic) {
+		if t.source.excludes(t.result.Topic) || t.hasOnlyBeenRefused(ctx) {
 			t.remaining = lag.Excluded
 			break
 		}
@@ -180,6 +180,18 @@ func (t *task) look(ctx context.Context) {
 	if t.source.publishes && t.Catalog == "" {
 		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
 	}
+}
+
+// hasOnlyBeenRefused reports whether the topic is of a table that has never been read, so that nothing is lost if that is gone.
+func (t *task) hasOnlyBeenRefused(ctx context.Context) bool {
+	if t.source.Group == "" {
+		return false
+	}
+	m := t.grouped
+	if m == nil {
+		m, _ = t.latest(ctx) // the look reports an error
+	}
+	return m != nil && m.Last.IsNone() && m.Postgres == nil && t.mark.table == 0
 }
 
 // hasReadMuch reports whether the task has read more than it may keep while it waits, since a thousand tasks may wait.

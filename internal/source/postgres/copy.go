@@ -106,7 +106,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 // admits reports whether the row with r.key is to be added, and audits it if so.
 func (r *importer) admits(ctx context.Context, part uint32, id uint64, how difference) (bool, error) {
 	if how == rowAbsent {
-		isErased, err := r.isErased(ctx)
+		isErased, err := r.isErased(ctx, part)
 		if isErased && r.leftOut != nil {
 			r.leftOut[part] = append(r.leftOut[part], id)
 		}

@@ -20,15 +20,15 @@ import (
 //	before the erasure   the last message of the key is a delete with the producer primarykey.Deleter
 //	after it             a change of the key arrives, or the method select finds that the table lacks the key
 
-// isErased reports whether the row with r.key, which the topic lacks, is one that was erased. It is a new one if the database had
+// isErased reports whether the row with r.key in a part, which the topic lacks, is one that was erased. It is a new one if the database had
 // deleted the key. Otherwise it is the same, unless the log has missed a delete and an insert.
-func (r *importer) isErased(ctx context.Context) (bool, error) {
+func (r *importer) isErased(ctx context.Context, part uint32) (bool, error) {
 	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), r.key)
 	if !isErased {
 		return false, err
 	}
 	if r.hasEnded(erasure) {
-		if r.hasNewPartition() {
+		if r.isNewPartition(part) {
 			r.to.Doubts.Raise(manifest.DoubtUnerased, "a row of an erased key came with a new partition; it is the erased row if that partition was only detached")
 		}
 		return false, nil
@@ -39,10 +39,9 @@ func (r *importer) isErased(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// hasNewPartition reports whether the table has a partition that it lacked at the last commit. Detaching it has looked like deleting its rows.
-func (r *importer) hasNewPartition() bool {
-	isNew := func(part catalog.Part) bool { return !slices.Contains(r.state.cursor.Table.PartOIDs, part.OID) }
-	return r.state.cursor != nil && r.definition.IsPartitioned() && slices.ContainsFunc(r.definition.Parts, isNew)
+// isNewPartition reports whether the table lacked a part at the last commit. Detaching it has looked like deleting its rows.
+func (r *importer) isNewPartition(part uint32) bool {
+	return r.state.cursor != nil && r.definition.IsPartitioned() && !slices.Contains(r.state.cursor.Table.PartOIDs, part)
 }
 
 // endErasure notes that a message shows that the database no longer has the erased row of its key, if there was one.

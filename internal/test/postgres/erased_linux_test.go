@@ -110,3 +110,18 @@ func TestAnErasedRowThatReturnsWithItsPartitionIsADoubt(t *testing.T) {
 	}
 	d.DoubtsOf("public.t", manifest.DoubtUnerased)
 }
+
+func TestANewRowOfAnErasedKeyBesideANewPartitionIsNoDoubt(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.selects()
+	d.sql("create table t (id int primary key, n int) partition by range (id)",
+		"create table low partition of t for values from (0) to (10); insert into t values (1, 1), (2, 1)")
+	d.Sync("")
+	d.sql("delete from t where id = 1")
+	d.Sync("")
+	d.erases("t", jobs.EraseOptions{}, "1")
+	d.sql("create table high partition of t for values from (10) to (20); insert into t values (1, 2)")
+	d.cycle("t", 1)
+	d.DoubtsOf("public.t")
+}

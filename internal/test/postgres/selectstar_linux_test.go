@@ -55,6 +55,14 @@ func TestATableHasTheRowsOfSelectStarOrIsRefused(t *testing.T) {
 			d.matches("t", "select * from only t")
 			d.Audits("public.t", "source", "")
 		},
+		"a refused table leaves the publication": func(d *database) {
+			d.sql(family, "create table u (id int primary key); insert into u values (1); create publication lake for table only t, u")
+			d.fails(pipeline.Env{}, "chunks.one")
+			d.sql("alter publication lake drop table only t")
+			for _, r := range d.Sync("") {
+				d.Equal("whether "+r.Topic+" is failing", r.Health == "failing", false)
+			}
+		},
 		"Citus": func(d *database) {
 			d.fill()
 			d.sql(citus, "create publication lake for table t")
