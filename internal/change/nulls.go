@@ -30,10 +30,6 @@ func (d *draft) Filter(ctx context.Context, rec *appender.Record) error {
 	if !d.rule.KeepsAll() {
 		return nil
 	}
-	known := &d.nulls
-	if known.isDeleted == nil {
-		known.isDeleted = make(map[segments.Digest]bool)
-	}
 	for i := 0; i < len(rec.Messages); {
 		m := &rec.Messages[i]
 		deletes := fold.Deletes(m, d.run.Settings().EmptyIsTombstone)
@@ -47,14 +43,22 @@ func (d *draft) Filter(ctx context.Context, rec *appender.Record) error {
 				continue
 			}
 		}
-		digest := d.run.Topic().Hasher().Digest(m.Key)
-		known.isDeleted[digest] = deletes
-		if deletes && rec.HasBareNull && m.Txn.Valid {
-			known.isDeleted[digest] = false // if its transaction is aborted, the null is sent again and must count
-		}
+		mayBeSentAgain := rec.HasBareNull && m.Txn.Valid // if its transaction is aborted, and then it must count
+		d.noteDeleted(m.Key, deletes && !mayBeSentAgain)
 		i++
 	}
 	return nil
+}
+
+// noteDeleted remembers whether the last message of a key is a delete, if the topic is an event table.
+func (d *draft) noteDeleted(key []byte, isDeleted bool) {
+	if !d.rule.KeepsAll() {
+		return
+	}
+	if d.nulls.isDeleted == nil {
+		d.nulls.isDeleted = make(map[segments.Digest]bool)
+	}
+	d.nulls.isDeleted[d.run.Topic().Hasher().Digest(key)] = isDeleted
 }
 
 // isDeleted reports whether the last message of a key is known to be a delete.

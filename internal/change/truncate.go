@@ -66,6 +66,7 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 	for index := int32(0); err == nil && index < count; index++ {
 		var next reconcile.Difference
 		if err = differences(&next); err == nil {
+			d.noteDeleted(next.Key, true)
 			err = remove(next.Key, index, count)
 		}
 	}

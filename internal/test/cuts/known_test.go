@@ -85,6 +85,12 @@ func TestTheDeletesOfATruncateArePendingOnlyUntilTheyArePublished(t *testing.T) 
 	}
 }
 
+func TestANullAfterATruncateIsNoFurtherEvent(t *testing.T) {
+	w := newWorld(t, "format: debezium, set: {fold: all}")
+	w.syncs("1.json", []string{eventLine("c", "a", 1, 1), eventLine("t", "a", 0, 2), `{"key":{"id":1},"value":null}`}, "")
+	w.Equal("the messages", len(w.outcome("").log), 2)
+}
+
 func TestTheNullOfALateDeleteKeepsTheNewerRow(t *testing.T) {
 	w := newWorld(t, "format: debezium, set: {order: event_time}")
 	w.syncs("1.json", []string{eventLine("c", "a", 1, 9), eventLine("d", "a", 1, 5)}, "1=9")
