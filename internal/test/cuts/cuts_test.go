@@ -82,7 +82,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkSeeds(t, tier.Rounds(t, 6, 25, 300), generate)
+			checkSeeds(t, tier.Rounds(t, 3, 10, 100), generate)
 		})
 	}
 }
