@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ledgerfold/ledgerfold/internal/audit"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 )
 
 // ErrTableDiffers says that an audit has found rows that are missing, extra or different.

@@ -7,13 +7,12 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Errors of Ingest.
@@ -79,7 +78,7 @@ func (t *Topic) ingest(ctx context.Context, o source.Options, in io.Reader) (add
 		Each: func(_ context.Context, _ []string, work source.Work) error { // partitions of their own are refused before
 			r, err := work(t.topic)
 			added.Result, added.Deleted = r.Result, r.Deleted
-			added.Doubts = jobs.Explain(r.Doubts, t.topic.Name(), commandline.Sync{})
+			added.Doubts = health.Explain(r.Doubts, t.topic.Name(), commandline.Sync{})
 			return err
 		},
 	})

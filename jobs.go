@@ -8,8 +8,9 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/restore"
@@ -167,7 +168,7 @@ func (t *Topic) Verify(ctx context.Context, o VerifyOptions) (Verified, error) {
 
 // Health has a State (ok, new, waiting, stale, suspect, failing, damaged or quarantined), Advice, the Doubts, the Damaged
 // objects, and the DamagedTables.
-type Health = jobs.Health
+type Health = health.Health
 
 // Health says whether the topic can be read and compacted, and whether it follows its sources, as "compact status"
 // does. It reads no messages.
@@ -182,7 +183,7 @@ func (t *Topic) Health(ctx context.Context) (Health, error) {
 }
 
 // Doubt is a stored reason why a topic may differ from its source. It has a Kind, a Reason and a Remedy.
-type Doubt = jobs.Doubt
+type Doubt = health.Doubt
 
 // Acknowledged has the doubts that Acknowledge has Removed, and the Doubts that are left.
 type Acknowledged = jobs.Acknowledged

@@ -14,8 +14,8 @@ import (
 	pq "github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold/columns"
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/scan"
 )

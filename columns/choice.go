@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
 
 // Choice is a column that a Selector builds. Programs make their choices through package scan.

@@ -6,7 +6,7 @@ import (
 	"unicode"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // With detection, inferred columns of JSON can also be dates, timestamps, lists and structs. Like all inferred types,

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // A member is respelled if no column was made for its name, and one was made for another spelling of it (see package colname).

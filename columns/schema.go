@@ -19,10 +19,14 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
+
+// Where to find it in this package:
+//
+//   - How a segment's columns reach a table without JSON: shredded.go, arrays.go, structs.go.
 
 // Column is a column of a schema. One that is given never gets another type. It also reads texts
 // that have a value of its type, as "17" for a long.

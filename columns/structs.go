@@ -2,7 +2,7 @@ package columns
 
 import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // A segment has a column for each leaf of an object. So a struct of the table can be gathered leaf by leaf, for neighbouring rows with

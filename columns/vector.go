@@ -9,9 +9,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // vector collects the values of a column, or of a part of one. Unlike the builders of Arrow, it keeps its

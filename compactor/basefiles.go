@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/ledgerfold/ledgerfold/internal/replay"
+	"github.com/ledgerfold/ledgerfold/internal/topic/replay"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

@@ -53,3 +53,9 @@
 // The functions that decide are pure; those that read or write take a context. Time and ids
 // come from the topic, and the same inputs make the same bytes.
 package compactor
+
+// Where to find it in this package:
+//
+//   - The keys of an original whose index has no pages: pages.go; segments/keyscan.go.
+//   - A message's age, including publish times in the future: young in age.go; LatestPublish in manifest/manifest.go.
+//   - What a trim deletes: planTrim in retention.go.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/locator"
+	"github.com/ledgerfold/ledgerfold/internal/topic/locator"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/ledgerfold/ledgerfold/internal/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

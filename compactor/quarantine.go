@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // ErrQuarantined says that a segment can't be read, and holds the horizon.
-var ErrQuarantined = errors.New("segment quarantined")
+var ErrQuarantined = exit.New(exit.Corrupt, "segment quarantined",
+	"messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself")
 
 // errAgain ends a step after which the run has to plan again, because the list of
 // quarantined segments has changed, or the store has sent wrong bytes.

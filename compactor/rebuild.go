@@ -6,14 +6,16 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // ErrCannotRebuild says that a topic no longer has what a rebuild needs, so that the result could be wrong.
-var ErrCannotRebuild = errors.New("the compacted view cannot be computed again")
+var ErrCannotRebuild = exit.New(exit.NotFound, "the compacted view cannot be computed again",
+	"the compacted view was not replaced. Without a sync file, ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`")
 
 // RebuildOptions say how a rebuild works. The zero value is ready to use.
 type RebuildOptions struct {
@@ -166,7 +168,7 @@ func (b *rebuild) do(ctx context.Context) (err error) {
 
 // settles returns the doubts that a rebuild of the base removes.
 func (b *rebuild) settles() manifest.Settle {
-	return b.base.SettledBy(repairs.Report{Job: repairs.Rebuild})
+	return b.base.SettledBy(jobreport.Report{Job: jobreport.Rebuild})
 }
 
 // settleDoubts commits the settled doubts of a topic whose view needs no change.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/keypages"
-	"github.com/ledgerfold/ledgerfold/internal/preview"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/topic/preview"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -22,14 +23,17 @@ import (
 // Errors of Do and Finish.
 var (
 	// ErrNoPlan says that no plan with this id is saved, or no longer.
-	ErrNoPlan = errors.New("no such plan")
+	ErrNoPlan = exit.New(exit.NotFound, "no such plan",
+		"nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`")
 	// ErrVoid says that the topic has changed so that a plan can't be committed any
 	// more. It comes with manifest.ErrConflict.
-	ErrVoid = errors.New("the plan is void")
+	ErrVoid = exit.New(exit.Conflict, "the plan is void",
+		"no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`")
 	// ErrNoTask says that a plan has no task with this number.
-	ErrNoTask = errors.New("no such task")
+	ErrNoTask = exit.New(exit.Usage, "no such task", "")
 	// ErrNotDone says that other tasks must be done first.
-	ErrNotDone = errors.New("tasks are not done yet")
+	ErrNotDone = exit.New(exit.Retryable, "tasks are not done yet",
+		"no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again")
 )
 
 // checkpoint is a plan in the store, with the results of its tasks. A run that was

@@ -10,18 +10,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/segmentsize"
-
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
+	"github.com/ledgerfold/ledgerfold/internal/topic/segmentsize"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // Moved counts the originals that became compacted segments as they are: their payload

@@ -15,26 +15,32 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 var (
 	// ErrConflict says that another writer has committed since the state was read.
-	ErrConflict = errors.New("the table was changed at the same time")
+	ErrConflict = exit.New(exit.Conflict, "the table was changed at the same time",
+		"no data is lost, and the table is complete: others changed it each time. Run the same command again")
 
 	// ErrOvertaken says that another writer may have cleaned up the log meanwhile. A commit may count or
 	// not. Read the table again.
-	ErrOvertaken = errors.New("the log of the table was cleaned up at the same time")
+	ErrOvertaken = exit.New(exit.Conflict, "the log of the table was cleaned up at the same time",
+		"no data is lost, and the table is complete. Run the same command again")
 
 	// ErrUnsupported says that another program has made something of the table that this one
 	// can't continue.
-	ErrUnsupported = errors.New("the table can't be written by this program")
+	ErrUnsupported = exit.New(exit.Failed, "the table can't be written by this program",
+		"the table was not changed. Undo the change that the other program made; or delete the folder, and publish the topic again; or publish to another folder with {to}")
 
 	// ErrDamaged says that objects of the table are missing or cannot be read.
-	ErrDamaged = errors.New("the table is damaged")
+	ErrDamaged = exit.New(exit.Corrupt, "the table is damaged",
+		"no message is lost: `compact repair TOPIC --verify` writes the table again from its topic")
 
 	// ErrKept says that a purge has left objects that the owner of the table wants to keep.
-	ErrKept = errors.New("the table keeps older files")
+	ErrKept = exit.New(exit.Conflict, "the table keeps older files",
+		"the table is up to date, and only what its owner keeps is left. Drop the tag or branch, or change the property, with an engine; then run the same command again")
 )
 
 // Table is the folder of a table. Nothing is requested before Latest.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
 )
 
 // A log that has lost its last commits is a valid older log, and engines show old rows without an error. So

@@ -17,12 +17,12 @@ package erase
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -41,11 +41,13 @@ const (
 )
 
 // ErrTagged means that a tagged version has one of the keys.
-var ErrTagged = errors.New("a tag keeps messages that should be erased")
+var ErrTagged = exit.New(exit.Usage, "a tag keeps messages that should be erased",
+	"nothing was erased. Delete the tags with `compact tag TOPIC NAME --delete`; then run the same command again")
 
 // ErrHeld means that something still has one of the keys. It is for callers that must not take Waiting for
 // a success.
-var ErrHeld = errors.New("something still has keys that were erased")
+var ErrHeld = exit.New(exit.Retryable, "something still has keys that were erased",
+	"the keys are gone from the current version. The output lists the remaining copies, and the command that erases each")
 
 // Settings are those of an erasure. The zero value is ready to use.
 type Settings struct {

@@ -28,6 +28,8 @@ type Held struct {
 	Place   string `json:"place,omitempty"`   // a table, a file, or another topic
 	Reason  string `json:"reason,omitempty"`  // for people
 	Command string `json:"command,omitempty"` // that finishes the erasure there
+
+	isUnsearchable bool
 }
 
 // bySegment is a segment of the newest version, which is corrupt then.
@@ -51,7 +53,7 @@ func (f *finder) withCommands(held []Held) []Held {
 }
 
 // stays reports whether an erasure cannot clear what a look has found.
-func (h Held) stays() bool { return h.Command != "" || strings.HasPrefix(h.Reason, unsearchable) }
+func (h Held) stays() bool { return h.Command != "" || h.isUnsearchable }
 
 const unsearchable = "it cannot be searched"
 

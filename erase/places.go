@@ -67,7 +67,9 @@ func lookAt(ctx context.Context, places []place) (all []Held) {
 	for _, p := range places {
 		held, err := p.look(ctx)
 		if err != nil {
-			held = append(held, p.name().because("%s: %v", unsearchable, err))
+			h := p.name().because("%s: %v", unsearchable, err)
+			h.isUnsearchable = true
+			held = append(held, h)
 		}
 		all = append(all, held...)
 	}

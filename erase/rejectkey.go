@@ -11,9 +11,9 @@ import (
 	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

@@ -18,10 +18,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	input "github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -193,13 +192,13 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		{format.Parquet, parquetOf(rand.New(rand.NewPCG(1, 1)), plain)}, {format.Arrow, arrowOf(plain, count)},
 	} {
 		name := file.name
-		r, err := format.Open(bytes.NewReader(file.input), format.Settings{Name: name, Key: "id", Batching: opaque.Wrap(rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20})})
+		r, err := format.Open(bytes.NewReader(file.input), format.Settings{Name: name, Key: "id", Batching: rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		inBatches := 0
 		for range 2 * count {
-			if b := opaque.Unwrap(r.PeekBatch(opaque.Wrap(input.SumOfTexts))); b != nil {
+			if b := r.PeekBatch(input.SumOfTexts); b != nil {
 				inBatches += len(b.Lines)
 				r.TakeBatch()
 			} else {

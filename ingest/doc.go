@@ -22,7 +22,11 @@
 //
 // # Reading the code
 //
-// This package joins a decoder from package format with a cursor from internal/cursor, and gives both to
-// internal/appender, which adds the records. several.go lets small inputs share a commit, appender.go and group.go do
+// This package joins a decoder from package format with a cursor from internal/append/cursor, and gives both to
+// internal/append/appender, which adds the records. several.go lets small inputs share a commit, appender.go and group.go do
 // that for concurrent calls, and snapshot.go compares an input with the topic. docs/reference/inputs.md describes the formats.
 package ingest
+
+// Where to find it in this package:
+//
+//   - A Kafka partition that has changed since the last import: log.go.

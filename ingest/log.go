@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

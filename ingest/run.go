@@ -10,17 +10,16 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
-	"github.com/ledgerfold/ledgerfold/internal/change"
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/append/change"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -143,10 +142,12 @@ var (
 )
 
 // ErrRejected is for programs whose run has added an input without the records that it rejected.
-var ErrRejected = errors.New("rejected records")
+var ErrRejected = exit.New(exit.Corrupt, "rejected records",
+	"the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. If a record did not fit into the memory, copy it from its source instead and raise the limit; with a sync file, raise the limit, and `compact repair` adds the record unless the topic has fold=all")
 
 // ErrDoubles says what may come of a manifest.ErrUnknown if the input is no named source.
-var ErrDoubles = errors.New("running the input again may add them twice, unless its messages have producers and sequences")
+var ErrDoubles = exit.New(exit.Retryable, "running the input again may add them twice, unless its messages have producers and sequences",
+	"no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again")
 
 // Run adds the records of in to the topic, one segment after the other. It recognises a
 // compressed input (gzip, zstd) by its first bytes. Its errors, beside those of the store
@@ -183,7 +184,7 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 			s.Format.BinaryColumns = types.BinaryFields(jsonvalue.BinarySuffix)
 		}
 		s.Format.Interrupt = orInterrupt(s.Format.Interrupt, func(int64) error { return ctx.Err() })
-		s.Format.Memory = opaque.Wrap(limits.MemoryOf(ctx))
+		s.Format.Memory = limits.MemoryOf(ctx)
 		return format.Open(in, s.Format)
 	}
 }
@@ -193,7 +194,7 @@ func batchOpener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
 		o := s.options(s.Format.Unit(), new(cursor.Stream))
 		if most := appender.BatchBytes(m.Settings, &o); most > 0 {
-			s.Format.Batching = opaque.Wrap(rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most, SkipsJSON: m.ColumnChecksums != ""})
+			s.Format.Batching = rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most, SkipsJSON: m.ColumnChecksums != ""}
 		}
 		return opener(ctx, in, s)(m)
 	}

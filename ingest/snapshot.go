@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/hidden"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -82,7 +83,8 @@ type SnapshotResult struct {
 }
 
 // ErrDeletes says that a snapshot was not added, because its deletes look like a mistake.
-var ErrDeletes = errors.New("the snapshot is refused")
+var ErrDeletes = exit.New(exit.Corrupt, "the snapshot is refused",
+	"nothing was added or deleted")
 
 // Snapshot makes the rows of some inputs the state of a topic, whatever its fold and order: it adds those that
 // differ, and deletes the keys that are missing, unless there are rejects. A row that value_retention would

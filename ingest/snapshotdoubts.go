@@ -3,8 +3,8 @@ package ingest
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -35,6 +35,6 @@ func (d *differences) settle(to *manifest.Append) bool {
 	if d.count == 0 {
 		return false
 	}
-	to.Settles = d.comparison.With.SettledBy(repairs.Report{Job: repairs.Export})
+	to.Settles = d.comparison.With.SettledBy(jobreport.Report{Job: jobreport.Export})
 	return len(to.Settles.Kinds) > 0
 }

@@ -19,13 +19,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
+
+// Where to find it in this package:
+//
+//   - Records that Kafka no longer has, and the snapshot that settles the doubt: doubts.go; manifest/resend.go.
+//   - How the records of Kafka become column batches: load.go, runs.go.
 
 // The errors of a connection, beside ErrSettings. Each names the brokers.
 var (
-	ErrUnreachable = errors.New("no broker of Kafka answers")
-	ErrDenied      = errors.New("the brokers of Kafka refuse the user")
-	ErrNoTopic     = errors.New("there is no such topic in Kafka")
+	ErrUnreachable = exit.New(exit.Retryable, "no broker of Kafka answers",
+		"no data is lost, and earlier commits are kept. Check that the brokers are running, their address, and whether they require TLS or a login ({kafka-security}, {kafka-user}); then run the same command again")
+	ErrDenied = exit.New(exit.Usage, "the brokers of Kafka refuse the user",
+		"earlier commits are kept. Check {kafka-user}, LEDGERFOLD_KAFKA_PASSWORD and {kafka-sasl}, and what the user may do (kafka-acls.sh --list)")
+	ErrNoTopic = exit.New(exit.NotFound, "there is no such topic in Kafka",
+		"`kafka-topics.sh --bootstrap-server HOST:PORT --list` lists the topics, and with --create --topic TOPIC --partitions N it makes one")
 )
 
 // Address is that of a topic: kafka://HOST:PORT[,HOST:PORT]/TOPIC.

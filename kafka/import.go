@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -23,10 +24,12 @@ import (
 var (
 	// ErrLost says that a partition has lost records that are in the topic: a broker has failed, or
 	// somebody has deleted the topic of Kafka and created it again.
-	ErrLost = errors.New("the topic in Kafka has lost records that were ingested, or was created again")
+	ErrLost = exit.New(exit.Corrupt, "the topic in Kafka has lost records that were ingested, or was created again",
+		"nothing was added. To append everything that Kafka has now, use a new {source NAME}")
 
 	// ErrRemoved says that the retention of Kafka has removed records before an import has read them.
-	ErrRemoved = errors.New("the retention of Kafka has removed records that were not ingested yet")
+	ErrRemoved = exit.New(exit.Corrupt, "the retention of Kafka has removed records that were not ingested yet",
+		"nothing was added after them. If they are lost, {allow-incomplete} goes on without them, too. Ingest more often, or let Kafka keep records for longer (retention.ms)")
 )
 
 // End is how far an import goes.

@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // ErrRegistry says that a schema registry does not answer, or refuses the user.
-var ErrRegistry = errors.New("the schema registry gives no schema")
+var ErrRegistry = exit.New(exit.Retryable, "the schema registry gives no schema",
+	"no data is lost, and earlier commits are kept. Check {registry} and LEDGERFOLD_REGISTRY_SECRET; then run the same command again")
 
 // Registry is a schema registry with the API of Confluent's.
 type Registry struct{ client *sr.Client }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -61,9 +62,12 @@ type RestoreSettings struct {
 
 // The errors of Restore, beside those of Connect.
 var (
-	ErrNotEmpty  = errors.New("the topic of Kafka has other records")
-	ErrExpired   = errors.New("the topic of Kafka would remove the message at once")
-	ErrTakenOver = errors.New("another run copies the same topic")
+	ErrNotEmpty = exit.New(exit.Conflict, "the topic of Kafka has other records",
+		"nothing was written. Use an empty topic")
+	ErrExpired = exit.New(exit.Usage, "the topic of Kafka would remove the message at once",
+		"messages that were committed before stay. Keep them: `kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name TOPIC --add-config retention.ms=-1`; then run the same command again")
+	ErrTakenOver = exit.New(exit.Conflict, "another run copies the same topic",
+		"no data is lost, and the other run continues")
 )
 
 const (

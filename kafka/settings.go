@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
@@ -90,7 +90,8 @@ var (
 )
 
 // ErrSettings says that settings or an address are wrong. Nothing was sent.
-var ErrSettings = errors.New("settings of Kafka")
+var ErrSettings = exit.New(exit.Usage, "settings of Kafka",
+	"nothing was done. docs/reference/kafka-security.md has examples")
 
 // ReadSettings reads a properties file, as --command-config of Kafka's own tools does. Settings that
 // have nothing to do with the connection are left out.

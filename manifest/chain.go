@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -175,7 +176,8 @@ func (c chain) has(ctx context.Context, n uint64) (bool, error) {
 
 // ErrBehind says that a listing does not fit what is in the store: it lacks a new
 // object, or has one that is gone. A commit with this error was not made.
-var ErrBehind = errors.New("the store's listing is behind")
+var ErrBehind = exit.RootCause(exit.Retryable, "the store's listing is behind",
+	"no data is lost, and earlier commits are kept. Run the same command again later; `compact doctor` tests whether the store can hold topics")
 
 // listAgain calls f again while something that it listed was gone when it read
 // it. Then there is something newer, so a few times are enough.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/columns"
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // ErrDamaged says that the store does not have all objects of a topic as they were written.
-var ErrDamaged = errors.New("objects are missing or damaged")
+var ErrDamaged = exit.New(exit.Corrupt, "objects are missing or damaged",
+	"what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back")
 
 // Damaged is an object that is missing, or has another size than it was written with.
 type Damaged struct {

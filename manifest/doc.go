@@ -38,3 +38,16 @@
 //   - A run is one execution of a job, such as an ingest or a compaction, with its own id.
 //   - A checkpoint is the saved result of a task of a run, from which another run resumes.
 package manifest
+
+// Where to find it in this package:
+//
+//   - How compact run --all finds the topics to open: notice.go.
+//   - A commit whose reply is lost: createOnce in chain.go.
+//   - The proof that a loaded version belongs to the topic's chain: proof.go.
+//   - The record of the last applied export: export.go.
+//   - Caching the latest version between the jobs of a cycle: recent.go.
+//   - Adding a setting or other stored state: features.go.
+//   - Topics in the first layout of format 1: upgrade.go, firstlayout.go, internal/append/cursor/firstlayout.go.
+//   - What gc may delete: Collection in collect.go.
+//   - Which topics have columns without a time zone: zoneless.go.
+//   - Two processes with the same group: Group in group.go.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,9 @@ type Doubt struct {
 	Since   time.Time `json:"since,omitzero"`
 	Version Version   `json:"version,string,omitzero"`
 
+	// IsFinal says that a complete repair has left the doubt, so another one ends it only after the source has changed.
+	IsFinal bool `json:"final,omitzero"`
+
 	Resending Resending `json:"resending,omitzero"`
 }
 
@@ -33,7 +37,15 @@ func (m *Manifest) HasDoubt(kind DoubtKind) bool {
 	return slices.ContainsFunc(m.Doubts, func(d Doubt) bool { return d.Kind == kind })
 }
 
-// raise stores doubts. One of a kind that m has keeps its reason and its time.
+// IsSuspect reports whether a doubt says that the topic may differ from its source.
+func (m *Manifest) IsSuspect() bool {
+	return slices.ContainsFunc(m.Doubts, func(d Doubt) bool { return d.Kind.rule().scope != ofQueries })
+}
+
+// maxJoinedReason is the length in bytes from which a reason takes no further cases.
+const maxJoinedReason = 1000
+
+// raise stores doubts. One of a kind that m has keeps its time, and its reason unless users must check each case.
 func (m *Manifest) raise(raised []Doubt) {
 	for _, d := range raised {
 		m.Doubts = slices.Clone(m.Doubts)
@@ -42,7 +54,11 @@ func (m *Manifest) raise(raised []Doubt) {
 			i = len(m.Doubts)
 			m.Doubts = append(m.Doubts, Doubt{Kind: d.Kind, Reason: d.Reason, Since: m.Time, Resending: Resending{HasMarks: d.Resending.HasMarks}})
 		}
+		if known := m.Doubts[i].Reason; d.Kind.rule().scope == ofQueries && len(known) < maxJoinedReason && !strings.Contains(known, d.Reason) {
+			m.Doubts[i].Reason = known + "; " + d.Reason
+		}
 		m.Doubts[i].Version = m.Version
+		m.Doubts[i].IsFinal = d.IsFinal
 		m.Doubts[i].Resending = m.Doubts[i].Resending.join(d.Resending)
 	}
 }

@@ -3,7 +3,7 @@ package manifest
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 )
 
 // DoubtKind says what is in doubt. A topic has at most one Doubt of each kind. Later releases can add kinds.
@@ -38,6 +38,7 @@ const (
 	DoubtWrongRows      DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
 	DoubtLostUpdate     DoubtKind = "lost_update"       // an update of MongoDB had no document, and its key has had no later message
 	DoubtEmptiedFolder  DoubtKind = "emptied_folder"    // all files of AWS DMS were removed at once, as after a TRUNCATE
+	DoubtLostColumn     DoubtKind = "lost_column"       // a column has gone or was renamed. The rows are right, so the topic is not suspect
 )
 
 // doubtRule is all that the program knows of a kind of doubt.
@@ -58,10 +59,13 @@ const (
 
 	// ofRows: only the current rows are in doubt.
 	ofRows
+
+	// ofQueries: the rows are right, but queries may no longer be.
+	ofQueries
 )
 
 // settles reports whether the work of a job has removed the cause of a doubt of a version.
-type settles func(r repairs.Report, m *Manifest, d Doubt) bool
+type settles func(r jobreport.Report, m *Manifest, d Doubt) bool
 
 const (
 	runRepair = "run `compact repair TOPIC`"
@@ -69,44 +73,44 @@ const (
 )
 
 var doubtRules = []doubtRule{
-	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, nil,
+	{DoubtBeginning, ofLog, []settles{by(jobreport.Resync), byAny(jobreport.ConnectorSnapshot)}, nil,
 		sendAgain + ". Only such a snapshot ends the doubt by itself; after any other, or if no row is missing, run `compact acknowledge TOPIC missing_beginning`"},
-	{DoubtMissedRecords, ofLog, []settles{by(repairs.Resync)}, resync,
+	{DoubtMissedRecords, ofLog, []settles{by(jobreport.Resync)}, resync,
 		"let the source send all rows again unless it still has them, then " + runRepair},
-	{DoubtLostValue, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), bySnapshotUnlessMarked, byLastMark}, nil,
+	{DoubtLostValue, ofLog, []settles{by(jobreport.Resync), by(jobreport.Comparison), bySnapshotUnlessMarked, byLastMark}, nil,
 		sendAgain + "; if sync reads Postgres directly, its next cycle does that. " +
 			"With fold=first, neither repairs a row: delete the row in the database and insert it again, or run `compact acknowledge TOPIC lost_value`"},
-	{DoubtLateFile, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
-	{DoubtOlderRow, ofLog, []settles{by(repairs.Resync), byRebuildInEventOrder}, rebuildInEventOrder,
+	{DoubtLateFile, ofLog, []settles{by(jobreport.Resync)}, resync, runRepair},
+	{DoubtOlderRow, ofLog, []settles{by(jobreport.Resync), byRebuildInEventOrder}, rebuildInEventOrder,
 		"run `compact set TOPIC order=event_time` and `compact repair TOPIC`; if the sync file sets order, change it there too. " +
 			"That order needs fold=last: a topic that needs fold=partial must get the rows of its source in order, and then `compact sync FILE --resync TOPIC`"},
 
 	// A rebuild computes the history again, too.
-	{DoubtFold, ofRows, []settles{by(repairs.Resync), by(repairs.Rebuild), by(repairs.FoldRestored)}, always(repairs.Rebuild), runRepair},
+	{DoubtFold, ofRows, []settles{by(jobreport.Resync), by(jobreport.Rebuild), by(jobreport.FoldRestored)}, always(jobreport.Rebuild), runRepair},
 
-	{DoubtUntimed, ofLog, []settles{by(repairs.Resync)}, resync, "name the event time or set order=position, then " + runRepair},
-	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync, "correct the input or the options for reading it, then " + runRepair},
-	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync,
+	{DoubtUntimed, ofLog, []settles{by(jobreport.Resync)}, resync, "name the event time or set order=position, then " + runRepair},
+	{DoubtInput, ofLog, []settles{by(jobreport.Resync), by(jobreport.Export)}, resync, "correct the input or the options for reading it, then " + runRepair},
+	{DoubtRejects, ofLog, []settles{by(jobreport.Resync), by(jobreport.Export)}, resync,
 		"correct the input or the options for reading it, or raise max-memory for a record that did not fit, then " + runRepair +
 			"; or, if the input cannot be edited, send or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
-	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
+	{DoubtOtherSource, ofLog, []settles{by(jobreport.Resync)}, resync, runRepair},
 
 	// Every long resync has it until its last commit. One that keeps rows raises it again.
-	{DoubtResync, ofRows, []settles{byAny(repairs.Resync)}, resync, "let the source send what it lacks, if anything, then " + runRepair},
+	{DoubtResync, ofRows, []settles{byAny(jobreport.Resync)}, resync, "let the source send what it lacks, if anything, then " + runRepair},
 
-	{DoubtLaterTime, ofLog, []settles{by(repairs.Resync)}, resyncInPositionOrder,
+	{DoubtLaterTime, ofLog, []settles{by(jobreport.Resync)}, resyncInPositionOrder,
 		"give the source a new topic; or, if its rows come in order, set order=position and " + runRepair},
-	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(repairs.ConnectorSnapshot)}, nil, sendAgain},
+	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(jobreport.ConnectorSnapshot)}, nil, sendAgain},
 
 	// The user has asked for these changes, so nothing undoes them unasked.
-	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export), by(repairs.Comparison)}, nil,
+	{DoubtRestored, ofRows, []settles{by(jobreport.Resync), by(jobreport.Export), by(jobreport.Comparison)}, nil,
 		"run `compact acknowledge TOPIC restored` to keep the restored rows, or `compact sync FILE --resync TOPIC` to return to those of the source"},
 
 	// It usually ends with the first delete, and nothing was wrong.
-	{DoubtDeleteColumn, ofRows, []settles{by(repairs.Resync), by(repairs.DeleteColumnFound)}, resync,
+	{DoubtDeleteColumn, ofRows, []settles{by(jobreport.Resync), by(jobreport.DeleteColumnFound)}, resync,
 		"correct or remove delete-when, then " + runRepair + "; if the name is right, the first input with the column ends the doubt"},
 
-	{DoubtFileOrder, ofLog, []settles{by(repairs.Resync)}, resync,
+	{DoubtFileOrder, ofLog, []settles{by(jobreport.Resync)}, resync,
 		"set file-order to time if the file that was written last is the newest, or to name if the last path is; then " + runRepair},
 
 	// The cursors have passed these records, so each later resync leaves them out, too.
@@ -131,50 +135,51 @@ var doubtRules = []doubtRule{
 		"put the setting into the sync file with the value that you want, and sync; or keep the value with `compact acknowledge TOPIC removed_setting`"},
 
 	// A resync raises it again as long as the source has the file, so a person must act first.
-	{DoubtOtherColumns, ofLog, []settles{by(repairs.Resync)}, nil,
+	{DoubtOtherColumns, ofLog, []settles{by(jobreport.Resync)}, nil,
 		"if the file is wrong, correct or remove it, bring back any other imported file that was removed, and run " +
 			"`compact repair TOPIC --missing delete`, after which its columns hold only nulls; if it is right, run `compact acknowledge TOPIC other_columns`"},
 
 	// It ends with the last Audit.WrongIn.
-	{DoubtWrongTable, ofRows, nil, always(repairs.Publish), runRepair + ", or wait for the next publish"},
+	{DoubtWrongTable, ofRows, nil, always(jobreport.Publish), runRepair + ", or wait for the next publish"},
 
-	{DoubtWrongRows, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), by(repairs.Audit)}, resync,
+	{DoubtWrongRows, ofLog, []settles{by(jobreport.Resync), by(jobreport.Comparison), by(jobreport.Audit)}, resync,
 		runRepair + "; if sync reads Postgres directly, its next cycle does that"},
 
-	// It usually ends with the delete of the document; see package internal/appender.
-	{DoubtLostUpdate, ofRows, []settles{by(repairs.Resync), by(repairs.ConnectorSnapshot)}, nil,
+	// It usually ends with the delete of the document; see package internal/append/appender.
+	{DoubtLostUpdate, ofRows, []settles{by(jobreport.Resync), by(jobreport.ConnectorSnapshot)}, nil,
 		"if the document was deleted, its delete ends the doubt. Otherwise set capture.mode=change_streams_update_full for the connector, " +
 			"and take a new blocking snapshot"},
 
 	// Only a person knows who has removed the files. A history cannot get the deletes at their time, but the repair adds them.
-	{DoubtEmptiedFolder, ofRows, []settles{by(repairs.Resync), by(repairs.Export)}, nil,
+	{DoubtEmptiedFolder, ofRows, []settles{by(jobreport.Resync), by(jobreport.Export)}, nil,
 		"if the table was truncated, run `compact repair TOPIC --missing delete`; if you remove imported files yourself, run " +
 			"`compact acknowledge TOPIC emptied_folder`, which holds until the next full load"},
+	{DoubtLostColumn, ofQueries, nil, nil, "check the queries that use the column, then run `compact acknowledge TOPIC lost_column`"},
 }
 
 // chooses returns the job that "compact repair" tries for a doubt of a version, or 0 if a person must act first.
-type chooses func(m *Manifest) repairs.Job
+type chooses func(m *Manifest) jobreport.Job
 
-func always(job repairs.Job) chooses { return func(*Manifest) repairs.Job { return job } }
+func always(job jobreport.Job) chooses { return func(*Manifest) jobreport.Job { return job } }
 
-func resync(*Manifest) repairs.Job { return repairs.Resync }
+func resync(*Manifest) jobreport.Job { return jobreport.Resync }
 
-func rebuildInEventOrder(m *Manifest) repairs.Job {
+func rebuildInEventOrder(m *Manifest) jobreport.Job {
 	if m.Settings.EventTimeOrder {
-		return repairs.Rebuild
+		return jobreport.Rebuild
 	}
 	return 0
 }
 
-func resyncInPositionOrder(m *Manifest) repairs.Job {
+func resyncInPositionOrder(m *Manifest) jobreport.Job {
 	if m.Settings.EventTimeOrder {
 		return 0
 	}
-	return repairs.Resync
+	return jobreport.Resync
 }
 
 // RepairFor returns the job that may end a kind of doubt of this version, or 0 if only a person can. It is for the jobs of this module.
-func (m *Manifest) RepairFor(kind DoubtKind) repairs.Job {
+func (m *Manifest) RepairFor(kind DoubtKind) jobreport.Job {
 	if tries := kind.rule().tries; tries != nil {
 		return tries(m)
 	}
@@ -182,38 +187,38 @@ func (m *Manifest) RepairFor(kind DoubtKind) repairs.Job {
 }
 
 // by is the usual repair: a job whose rows have replaced all stored ones.
-func by(job repairs.Job) settles {
-	return func(r repairs.Report, _ *Manifest, _ Doubt) bool { return r.Job == job && !r.KeptRows }
+func by(job jobreport.Job) settles {
+	return func(r jobreport.Report, _ *Manifest, _ Doubt) bool { return r.Job == job && !r.KeptRows }
 }
 
 // byAny is a job that repairs even if it has kept rows.
-func byAny(job repairs.Job) settles {
-	return func(r repairs.Report, _ *Manifest, _ Doubt) bool { return r.Job == job }
+func byAny(job jobreport.Job) settles {
+	return func(r jobreport.Report, _ *Manifest, _ Doubt) bool { return r.Job == job }
 }
 
 // bySnapshotUnlessMarked leaves a doubt with marks behind it to those: they show whether the snapshot had the rows.
-func bySnapshotUnlessMarked(r repairs.Report, m *Manifest, d Doubt) bool {
-	return by(repairs.ConnectorSnapshot)(r, m, d) && !d.Resending.HasMarks
+func bySnapshotUnlessMarked(r jobreport.Report, m *Manifest, d Doubt) bool {
+	return by(jobreport.ConnectorSnapshot)(r, m, d) && !d.Resending.HasMarks
 }
 
 // byLastMark does not hold for the doubts of earlier releases, which have marked no rows.
-func byLastMark(r repairs.Report, _ *Manifest, d Doubt) bool {
-	return r.Job == repairs.MarksGone && d.Resending.HasMarks
+func byLastMark(r jobreport.Report, _ *Manifest, d Doubt) bool {
+	return r.Job == jobreport.MarksGone && d.Resending.HasMarks
 }
 
-func byRebuildInEventOrder(r repairs.Report, m *Manifest, d Doubt) bool {
-	return by(repairs.Rebuild)(r, m, d) && m.Settings.EventTimeOrder
+func byRebuildInEventOrder(r jobreport.Report, m *Manifest, d Doubt) bool {
+	return by(jobreport.Rebuild)(r, m, d) && m.Settings.EventTimeOrder
 }
 
 // byResyncOfOtherLog does not trust the same log again, because Kafka's compaction can remove the events that show the cause,
 // and keep those with its old values.
-func byResyncOfOtherLog(r repairs.Report, m *Manifest, d Doubt) bool {
-	return by(repairs.Resync)(r, m, d) && !r.IsSameLog
+func byResyncOfOtherLog(r jobreport.Report, m *Manifest, d Doubt) bool {
+	return by(jobreport.Resync)(r, m, d) && !r.IsSameLog
 }
 
 // byResyncUnlessEventTable excepts a table that shows the log itself, which still lacks the changes.
-func byResyncUnlessEventTable(r repairs.Report, m *Manifest, d Doubt) bool {
-	return by(repairs.Resync)(r, m, d) && !m.IsEventTable()
+func byResyncUnlessEventTable(r jobreport.Report, m *Manifest, d Doubt) bool {
+	return by(jobreport.Resync)(r, m, d) && !m.IsEventTable()
 }
 
 // rule returns the row of a kind. Nothing repairs a kind of a later release.
@@ -239,13 +244,13 @@ func (k DoubtKind) Remedy() string { return k.rule().remedy }
 // isAboutLog reports whether a doubt makes the history of its topic suspect. Marked rows do that only if they reach the history.
 func (d Doubt) isAboutLog() bool { return d.Kind.rule().scope == ofLog && !d.Resending.HasMarks }
 
-func (d Doubt) isRepairedBy(r repairs.Report, m *Manifest) bool {
+func (d Doubt) isRepairedBy(r jobreport.Report, m *Manifest) bool {
 	return slices.ContainsFunc(d.Kind.rule().repairedBy, func(settles settles) bool { return settles(r, m, d) })
 }
 
 // SettledBy returns the edit that removes the doubts of this version that a job has repaired, and clears EditedIn. Its Kinds are
 // empty if there is nothing to do. It is for the jobs of this module.
-func (m *Manifest) SettledBy(r repairs.Report) Settle {
+func (m *Manifest) SettledBy(r jobreport.Report) Settle {
 	settle := Settle{Through: m.Version}
 	for _, d := range m.Doubts {
 		if d.isRepairedBy(r, m) {

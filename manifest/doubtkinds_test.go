@@ -5,23 +5,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 )
 
 func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
-	reports := map[string]repairs.Report{
-		"resync":     {Job: repairs.Resync},
-		"same-log":   {Job: repairs.Resync, IsSameLog: true},
-		"kept-rows":  {Job: repairs.Resync, KeptRows: true},
-		"export":     {Job: repairs.Export},
-		"snapshot":   {Job: repairs.ConnectorSnapshot},
-		"lost-rows":  {Job: repairs.ConnectorSnapshot, KeptRows: true},
-		"comparison": {Job: repairs.Comparison},
-		"rebuild":    {Job: repairs.Rebuild},
-		"fold":       {Job: repairs.FoldRestored},
-		"column":     {Job: repairs.DeleteColumnFound},
-		"marks-gone": {Job: repairs.MarksGone},
-		"audit":      {Job: repairs.Audit},
+	reports := map[string]jobreport.Report{
+		"resync":     {Job: jobreport.Resync},
+		"same-log":   {Job: jobreport.Resync, IsSameLog: true},
+		"kept-rows":  {Job: jobreport.Resync, KeptRows: true},
+		"export":     {Job: jobreport.Export},
+		"snapshot":   {Job: jobreport.ConnectorSnapshot},
+		"lost-rows":  {Job: jobreport.ConnectorSnapshot, KeptRows: true},
+		"comparison": {Job: jobreport.Comparison},
+		"rebuild":    {Job: jobreport.Rebuild},
+		"fold":       {Job: jobreport.FoldRestored},
+		"column":     {Job: jobreport.DeleteColumnFound},
+		"marks-gone": {Job: jobreport.MarksGone},
+		"audit":      {Job: jobreport.Audit},
 		"nothing":    {},
 	}
 	rules := []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"}

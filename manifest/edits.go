@@ -1,6 +1,8 @@
 package manifest
 
-import "github.com/ledgerfold/ledgerfold/internal/repairs"
+import (
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
+)
 
 // A restore or a manual import gives a topic rows that its source does not have. Acknowledging the doubt says that this is meant, and
 // must not make the topic forget it: a repair would undo the change without asking, and the method select would assume that the topic
@@ -10,11 +12,11 @@ import "github.com/ledgerfold/ledgerfold/internal/repairs"
 const comparedEdits DoubtKind = "\x00edits"
 
 // endsEdits reports whether a job leaves no row that differs from the source because a person has changed it.
-func endsEdits(r repairs.Report) bool {
+func endsEdits(r jobreport.Report) bool {
 	switch r.Job {
-	case repairs.Resync, repairs.Export:
+	case jobreport.Resync, jobreport.Export:
 		return !r.KeptRows
-	case repairs.Comparison, repairs.Audit:
+	case jobreport.Comparison, jobreport.Audit:
 		return true
 	}
 	return false

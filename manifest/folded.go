@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -40,7 +40,7 @@ func (m *Manifest) changeSettings(next Settings, keepsRows bool) {
 	switch {
 	case !isChanged:
 	case m.Folded == Folded{next.foldText(), m.Horizon}:
-		m.settle(m.SettledBy(repairs.Report{Job: repairs.FoldRestored}))
+		m.settle(m.SettledBy(jobreport.Report{Job: jobreport.FoldRestored}))
 	case !keepsRows:
 		reason := fmt.Sprintf("the topic was changed from %s to %s after the messages through %s were compacted", was.foldText(), next.foldText(), m.Horizon)
 		m.raise([]Doubt{{Kind: DoubtFold, Reason: reason}})

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // ErrTakenOver says that another process has taken over the group. It will handle
 // what this process has not finished, so this process must stop.
-var ErrTakenOver = errors.New("group taken over by another process")
+var ErrTakenOver = exit.New(exit.Conflict, "group taken over by another process", "")
 
 // Group is a group of workers that this process holds. Its state, how far the
 // workers are, lies beside the versions, in a chain:

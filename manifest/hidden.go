@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/util/hidden"
 )
 
 // The hidden records that this package owns.

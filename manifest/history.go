@@ -15,7 +15,7 @@ import (
 
 // The history of a topic is a second topic with fold=all, which has a row for each change of the first one, its origin.
 // Rows keep their positions, and both topics have the same secret, so a position or a key digest means the same in both.
-// Package internal/history fills it. Each of the two topics records its side of the relation:
+// Package internal/ops/history fills it. Each of the two topics records its side of the relation:
 //
 //	orders          Manifest.History   whether trims wait, and under which folds the messages were compacted
 //	orders_history  Manifest.Origin    which topic it follows, and how far it has come

@@ -8,7 +8,7 @@ import (
 )
 
 // Locator is an index of the keys of many compacted segments, with which a compaction finds a few keys in a large topic (see package
-// internal/locator). It is optional state: it has the entries of key indexes that never change, a compaction uses it only for the
+// internal/topic/locator). It is optional state: it has the entries of key indexes that never change, a compaction uses it only for the
 // segments that still have these, and one that cannot read it does without.
 type Locator struct {
 	Shards  []LocatorShard `json:"shards"`

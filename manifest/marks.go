@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -75,7 +75,7 @@ func (m *Manifest) doubtMarks(reason string, mayBeLatest bool) {
 }
 
 func (m *Manifest) settleMarks(ctx context.Context) {
-	settle := m.SettledBy(repairs.Report{Job: repairs.MarksGone})
+	settle := m.SettledBy(jobreport.Report{Job: jobreport.MarksGone})
 	if len(settle.Kinds) > 0 && !m.hasUncompactedMarks(ctx) && !m.showsMarks(ctx) {
 		m.settle(settle)
 	}

@@ -59,7 +59,7 @@ func (m *Manifest) hasWork() bool {
 	compacted := m.CompactedTotals()
 	expires := !compacted.Tombstones.IsZero() && m.Settings.DeleteRetention() != Forever ||
 		compacted.Live > 0 && m.Settings.ValueRetention != Forever
-	return !m.Deleted && (m.Horizon != m.Last || expires || len(m.Quarantined) > 0 || len(m.Doubts) > 0)
+	return !m.Deleted && (m.Horizon != m.Last || expires || len(m.Quarantined) > 0 || m.IsSuspect())
 }
 
 // Notices are the notices of a store, by the names of the topics.

@@ -6,7 +6,7 @@ import (
 
 // Reading is what a topic remembers of how its inputs are read. The zero value is no change.
 type Reading struct {
-	Text string // as package internal/reading writes it
+	Text string // as package internal/append/reading writes it
 
 	// Binding says which entry of a sync file fills the topic, as package internal/source writes it. It is stored apart from Text.
 	Binding string

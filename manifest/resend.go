@@ -3,7 +3,7 @@ package manifest
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -49,7 +49,7 @@ func (m *Manifest) followSnapshots(steps []SnapshotStep) {
 	m.Doubts = slices.Clone(m.Doubts)
 	for i := range m.Doubts {
 		d := &m.Doubts[i]
-		if !d.isRepairedBy(repairs.Report{Job: repairs.ConnectorSnapshot, KeptRows: hasKeptRows}, m) {
+		if !d.isRepairedBy(jobreport.Report{Job: jobreport.ConnectorSnapshot, KeptRows: hasKeptRows}, m) {
 			d.Resending.IsReady = d.Resending.IsReady && !hasKeptRows // only a later snapshot can count
 			continue
 		}

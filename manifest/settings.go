@@ -13,11 +13,12 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // ErrSetting says that a setting has an unknown name or a bad value.
-var ErrSetting = errors.New("bad setting")
+var ErrSetting = exit.New(exit.Usage, "bad setting", "")
 
 // Forever is the duration that never passes.
 const Forever Duration = math.MaxInt64

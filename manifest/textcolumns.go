@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/columns"
-	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/util/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

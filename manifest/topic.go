@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -15,33 +16,43 @@ import (
 // The errors that a caller may act on. Tell them apart with errors.Is.
 var (
 	// ErrTopicNotFound says that there is no such topic, or not any more.
-	ErrTopicNotFound = errors.New("topic not found")
+	ErrTopicNotFound = exit.New(exit.NotFound, "topic not found",
+		"`compact topics` lists the topics; `compact sync` or `compact create TOPIC` creates one")
 	// ErrTopicExists says that another topic has the name.
-	ErrTopicExists = errors.New("topic exists")
+	ErrTopicExists = exit.New(exit.Conflict, "topic exists",
+		"nothing was changed. `compact set TOPIC name=value` changes the settings of a topic")
 	// ErrTopicName says that a text cannot be the name of a topic.
-	ErrTopicName = errors.New("bad topic name")
+	ErrTopicName = exit.New(exit.Usage, "bad topic name", "")
 	// ErrVersionNotFound says that there is no such version, or not any more.
-	ErrVersionNotFound = errors.New("version not found")
+	ErrVersionNotFound = exit.New(exit.NotFound, "version not found",
+		"`reader versions TOPIC` lists the versions that can be read")
 	// ErrTagNotFound says that no version has this tag.
-	ErrTagNotFound = errors.New("tag not found")
+	ErrTagNotFound = exit.New(exit.NotFound, "tag not found",
+		"`compact tag TOPIC NAME` makes a tag")
 	// ErrTagExists says that another version has this tag.
-	ErrTagExists = errors.New("tag exists")
+	ErrTagExists = exit.New(exit.Conflict, "tag exists",
+		"nothing was changed. --move moves the tag to another version")
 	// ErrGroupNotFound says that there is no such group of workers, or not any more.
-	ErrGroupNotFound = errors.New("group not found")
+	ErrGroupNotFound = exit.New(exit.NotFound, "group not found",
+		"`reader groups TOPIC` lists the groups of a topic")
 	// ErrConflict says that an edit was not committed and never will be, because
 	// what it was made from has changed. Plan again from the latest version.
-	ErrConflict = errors.New("overtaken by another commit")
+	ErrConflict = exit.New(exit.Conflict, "overtaken by another commit",
+		"no data is lost: other writers changed the topic each time. Run the same command again")
 	// ErrUnknown says that an edit may have been committed, or may still be. Do not
 	// delete the objects that it names. The next run finds out by itself.
-	ErrUnknown = errors.New("commit outcome unknown")
+	ErrUnknown = exit.New(exit.Retryable, "commit outcome unknown",
+		"no data is lost, but it is not known whether this run was committed. Run the same command again; nothing is added twice")
 	// ErrUnsupported says that the topic needs a newer program.
-	ErrUnsupported = errors.New("written by a newer version of ledgerfold")
+	ErrUnsupported = exit.New(exit.Failed, "written by a newer version of ledgerfold",
+		"nothing was changed. Update this program")
 	// ErrFenced says that a collection has shut out the job.
-	ErrFenced = errors.New("job fenced by a collection")
+	ErrFenced = exit.New(exit.Conflict, "job fenced by a collection",
+		"no data is lost: the run took longer than `compact gc` waits for it. Run the same command again")
 	// ErrInvariant says that an edit would make an impossible manifest.
 	ErrInvariant = errors.New("manifest invariant broken")
 	// ErrMissing says that an object that a manifest names is not there.
-	ErrMissing = errors.New("object named by the manifest is missing")
+	ErrMissing = exit.New(exit.Corrupt, "object named by the manifest is missing", exit.HintRestore)
 )
 
 // Topic is an open topic. It is safe for concurrent use.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // ErrUpgrade says that a topic has the layout of release 0.1.0. It opens after Upgrade.
-var ErrUpgrade = errors.New("written by release 0.1.0, and opens after `compact upgrade`")
+var ErrUpgrade = exit.RootCause(exit.Failed, "written by release 0.1.0, and opens after `compact upgrade`",
+	"nothing was changed, and no data is lost. Replace all programs of 0.1.0, then run `compact upgrade --all`; see docs/reference/upgrading.md")
 
 // firstLayout is the feature of upgraded topics: see firstlayout.go.
 var firstLayout = feature{"first_layout", byReaders, func(m *Manifest) bool { return m.Upgraded }}

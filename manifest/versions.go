@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -57,7 +58,8 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 }
 
 // ErrNoVersions says that a topic has lost its versions. It is an ErrDamaged: the topic may still have all its messages.
-var ErrNoVersions = fmt.Errorf("%w: it has no versions", ErrDamaged)
+var ErrNoVersions = exit.With(exit.Corrupt, fmt.Errorf("%w: it has no versions", ErrDamaged),
+	"restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` removes what is left of the topic")
 
 // withoutVersions returns the error for a topic of which no version was listed. A delete never removes
 // the last version before it has freed the name, so a topic that still has its name was not deleted.

@@ -10,13 +10,15 @@ import (
 	"io"
 	"iter"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // The outcomes of calls. After any other error of Put or Delete the outcome is
 // unknown: the call may have taken effect, or may take effect later.
 var (
 	// ErrNotFound says that no object has this key.
-	ErrNotFound = errors.New("object not found")
+	ErrNotFound = exit.New(exit.Corrupt, "object not found", exit.HintRestore)
 
 	// ErrExists says that an object already has this key.
 	ErrExists = errors.New("object exists")
@@ -29,18 +31,21 @@ var (
 
 	// ErrDenied says that the store refused the credentials, or that they don't
 	// permit the call.
-	ErrDenied = errors.New("access denied")
+	ErrDenied = exit.New(exit.Usage, "access denied",
+		"anything already stored is kept. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, or the variable of the alias for minio://, such as MC_HOST_local")
 
 	// ErrFull says that the store is full or read-only. Nothing was put.
-	ErrFull = errors.New("store is full or read-only")
+	ErrFull = exit.New(exit.Failed, "store is full or read-only", exit.HintFull)
 
 	// ErrInvalid says that the store can never do what was asked, for example
 	// because the key is not valid or the bucket does not exist. Nothing was done.
-	ErrInvalid = errors.New("invalid request")
+	ErrInvalid = exit.New(exit.Usage, "invalid request",
+		"anything already stored is kept. Check the address of the store. Ledgerfold does not create buckets; use `mc mb` or `aws s3 mb` for that")
 
 	// ErrNoStore says that something answers at the address, but no object store. After a
 	// Put the outcome is unknown.
-	ErrNoStore = errors.New("the reply is not that of an object store")
+	ErrNoStore = exit.New(exit.Retryable, "the reply is not that of an object store",
+		"no data is lost. A web page, a login or a proxy answers at this address; check the endpoint and its port")
 )
 
 // ErrSlow says that the store took minutes for little or no data, so the call was given

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/ledgerfold/ledgerfold/internal/preview"
+	"github.com/ledgerfold/ledgerfold/internal/topic/preview"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )

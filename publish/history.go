@@ -10,6 +10,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -27,7 +28,8 @@ import (
 
 // ErrOtherHistory says that the table was published from a state that the topic never had: its store was
 // restored from a backup, or a copy of the store writes to the same table. It is an ErrOtherTable.
-var ErrOtherHistory error = otherHistory{}
+var ErrOtherHistory = exit.With(exit.Failed, otherHistory{},
+	"the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact repair TOPIC`, which gives it the rows of this store")
 
 type otherHistory struct{}
 

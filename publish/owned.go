@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -19,7 +20,8 @@ import (
 )
 
 // ErrUsedFolder says that a new table was not started, because its folder has other files.
-var ErrUsedFolder = errors.New("a new table needs an empty folder")
+var ErrUsedFolder = exit.New(exit.Conflict, "a new table needs an empty folder",
+	"nothing was changed. Give the table a folder of its own, as in {to FOLDER/TOPIC}")
 
 // The names that pathOf makes: with any ids, and with those of manifest.NewID.
 var (

@@ -1,9 +1,9 @@
 package publish
 
 import (
-	"errors"
 	"fmt"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -13,7 +13,8 @@ const KeySourcePosition = "ledgerfold.source-position"
 
 // ErrInconsistent says that a purge or a rebuild has to wait, because the compacted rows are no state that the source
 // of the topic ever had (see manifest.Point). Nothing was changed. It succeeds once the topic is compacted to a point.
-var ErrInconsistent = errors.New("the topic is not compacted to a consistent state of its source")
+var ErrInconsistent = exit.New(exit.Retryable, "the topic is not compacted to a consistent state of its source",
+	"the table was not changed, because it would show half of a transaction. Let `compact sync` catch up; then run the same command again")
 
 // Waiting returns the result for a version whose horizon is at no consistent point, as it is without a table.
 func Waiting(m *manifest.Manifest) Result {

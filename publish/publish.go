@@ -37,14 +37,21 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/delta"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
+// Where to find it in this package:
+//
+//   - How a small cycle makes its table file while the compaction commits: early.go.
+//   - A damaged table: check.go; Salvage in delta/read.go.
+
 // ErrOtherTable says that there is a table that another topic or program has made.
-var ErrOtherTable = errors.New("there is a table that is not of this topic")
+var ErrOtherTable = exit.New(exit.Conflict, "there is a table that is not of this topic",
+	"nothing was changed. Publish to another folder, or delete this one if nobody needs the table")
 
 // Options can be empty.
 type Options struct {

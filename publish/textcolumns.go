@@ -6,7 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/misfit"
+	"github.com/ledgerfold/ledgerfold/internal/topic/misfit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -21,7 +22,8 @@ type Cursor string
 
 // ErrStaleCursor means that a saved cursor or position is not of the topic as it is now, or cannot be shown to be. The job must
 // discard what it has derived from the topic, and start again from the beginning.
-var ErrStaleCursor = errors.New("stale cursor")
+var ErrStaleCursor = exit.New(exit.NotFound, "stale cursor",
+	"nothing was printed. Discard what the job has derived from the topic, and read it again from the beginning")
 
 // cursor is a parsed Cursor. The commit identifies its version. Once the topic has forgotten the commit, the time does.
 type cursor struct {

@@ -38,3 +38,7 @@
 // To read the code: view.go defines the list of messages, and snapshot.go opens the
 // segments that hold it.
 package readerlib
+
+// Where to find it in this package:
+//
+//   - Whether a saved cursor is of this topic: cursor.go.

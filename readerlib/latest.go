@@ -3,7 +3,7 @@ package readerlib
 import (
 	"context"
 
-	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/replay"
+	"github.com/ledgerfold/ledgerfold/internal/topic/replay"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib/internal/head"
 	"github.com/ledgerfold/ledgerfold/segments"

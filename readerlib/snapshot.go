@@ -2,14 +2,14 @@ package readerlib
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"sort"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/replay"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/replay"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib/internal/head"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -24,10 +24,10 @@ var (
 	ErrSnapshotExpired = head.ErrExpired
 
 	// ErrBadRange means that a range begins after its end.
-	ErrBadRange = errors.New("range begins after its end")
+	ErrBadRange = exit.New(exit.Usage, "range begins after its end", "")
 
 	// ErrTrimmed means that original messages were deleted before they were read.
-	ErrTrimmed = errors.New("trimmed before it was read")
+	ErrTrimmed = exit.New(exit.NotFound, "trimmed before it was read", "")
 )
 
 // snapshot is one version of a topic. The segments that were opened are kept for as long

@@ -25,7 +25,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
+	"github.com/ledgerfold/ledgerfold/internal/store/storeurl"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -33,6 +33,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
+
+// Where to find it in this package:
+//
+//   - Whether a scanned field exists: checkFields in check.go.
 
 // Errors that a caller may want to handle. Test for them with errors.Is.
 var (

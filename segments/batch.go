@@ -7,8 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // Batch is the messages of one record batch before they have positions. So any goroutine can prepare it, and
@@ -34,8 +33,7 @@ func NewBatch() *Batch { return &Batch{contents: newContents()} }
 // NewShreddedBatch returns a finished batch of messages that differ only in their values and their keys. It takes over the
 // values, none of which is whole or missing. keys is a column of texts without nulls, or nil. first and last are two of the messages.
 // Of their other fields only the transaction and the milliseconds of the event time count.
-func NewShreddedBatch(shredded opaque.Value[*shred.Batch], keys *shred.Array, first, last Message) *Batch {
-	values := opaque.Unwrap(shredded)
+func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Message) *Batch {
 	b := &Batch{contents: newContents(), first: first, last: last}
 	b.values, b.isShredded = values, true
 	c := b.columns
@@ -99,11 +97,11 @@ func (b *Batch) Bytes() int64 { return b.bytes }
 func (b *Batch) Ends() (first, last *Message) { return &b.first, &b.last }
 
 // Shredded returns the values of a finished batch if none is whole, and else nil.
-func (b *Batch) Shredded() (values opaque.Value[*shred.Batch]) {
+func (b *Batch) Shredded() (values *shred.Batch) {
 	if b.values == nil || len(b.values.Whole) > 0 {
 		return values
 	}
-	return opaque.Wrap(b.values)
+	return b.values
 }
 
 // EachValue calls do for each value that is not null. The value is valid during the call.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // contents is the rows of one record batch before they are compressed. Their values are first in the column of values. Shredding

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // Copies says that Picks may copy rows into batches, column by column, for Writer.AppendCopy. The zero value says that it may not.

@@ -20,3 +20,7 @@
 //
 // Package parquet writes Parquet files. docs/internals/format-segments.md describes the format.
 package segments
+
+// Where to find it in this package:
+//
+//   - How a compaction copies rows by columns: copies.go, internal/value/shred/gather.go.

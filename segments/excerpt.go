@@ -5,7 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // Projection says which parts of its rows File.Project must read. It may read more. Like Row, it is for the packages of this

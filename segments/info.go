@@ -3,11 +3,13 @@ package segments
 import (
 	"errors"
 	"fmt"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // ErrCorrupt says that stored bytes are not what was written. The error names
 // the object, and where it can the batch and the column.
-var ErrCorrupt = errors.New("corrupt")
+var ErrCorrupt = exit.New(exit.Corrupt, "corrupt", exit.HintRestore)
 
 // CorruptError is ErrCorrupt with the place.
 type CorruptError struct {
@@ -35,7 +37,7 @@ func (e *CorruptError) Error() string {
 func (e *CorruptError) Unwrap() error { return e.Err }
 
 // Is makes every CorruptError an ErrCorrupt.
-func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
+func (e *CorruptError) Is(target error) bool { return errors.Is(ErrCorrupt, target) }
 
 // Compression names how the buffers of a segment are compressed.
 type Compression string

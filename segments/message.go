@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // Kind tells what a row is.
@@ -124,7 +126,7 @@ func (id TxnID) String() string {
 }
 
 // ErrTxnID says that a text is not a transaction id.
-var ErrTxnID = errors.New("not a transaction id (want coordinator,sequence)")
+var ErrTxnID = exit.New(exit.Usage, "not a transaction id (want coordinator,sequence)", "")
 
 // ParseTxnID reads the text form that String prints, and nothing else. Its
 // errors are ErrTxnID.

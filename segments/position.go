@@ -2,15 +2,16 @@ package segments
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
 
 // ErrPosition says that a text is not a position.
-var ErrPosition = errors.New("not a position (want ledger:entry or ledger:entry:index)")
+var ErrPosition = exit.New(exit.Usage, "not a position (want ledger:entry or ledger:entry:index)", "")
 
 // Position is the place of a message in its topic. A topic is a sequence of
 // ledgers, a ledger a sequence of entries, and an entry one message or a batch

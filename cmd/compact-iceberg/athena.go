@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/compact-iceberg/iceberg"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	_ "github.com/ledgerfold/ledgerfold/cmd/internal/heap" // tunes the garbage collector
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"

@@ -2,8 +2,7 @@ package format
 
 import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 )
 
 // batches passes the rows of a file by its layers, a chunk at a time. That is possible if no layer changes messages, and for the
@@ -28,13 +27,13 @@ func (s *Settings) allowsBatches() bool {
 
 // CheapestSum returns the kind of checksum that costs least for the batches of the input. Like PeekBatch, it is for the packages of
 // this module.
-func (r *Reader) CheapestSum() opaque.Value[record.SumKind] { return opaque.Wrap(r.cheapestSum) }
+func (r *Reader) CheapestSum() record.SumKind { return r.cheapestSum }
 
 // PeekBatch returns the next records as one batch, or nil if the next one has to be read by Next. The batch stays the reader's
 // until TakeBatch. Otherwise Next returns its first record. Like Settings.Batching, it is for the packages of this module.
 // The kind of its digests is the same in each call.
-func (r *Reader) PeekBatch(kind opaque.Value[record.SumKind]) opaque.Value[*record.ColumnBatch] {
-	return opaque.Wrap(r.peekBatch(opaque.Unwrap(kind)))
+func (r *Reader) PeekBatch(kind record.SumKind) *record.ColumnBatch {
+	return r.peekBatch(kind)
 }
 
 func (r *Reader) peekBatch(kind record.SumKind) *record.ColumnBatch {
@@ -43,7 +42,7 @@ func (r *Reader) peekBatch(kind record.SumKind) *record.ColumnBatch {
 		return nil
 	}
 	if b.made == nil {
-		b.made = &mapping.BatchSettings{Batching: opaque.Unwrap(b.settings.Batching), Spelling: r.speller.Spelling, Key: b.rows.key, Sum: kind}
+		b.made = &mapping.BatchSettings{Batching: b.settings.Batching, Spelling: r.speller.Spelling, Key: b.rows.key, Sum: kind}
 		if b.points != nil && b.rows.types != nil {
 			b.made.Inspect = b.points.inspector()
 		}

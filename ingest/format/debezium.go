@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -62,7 +62,7 @@ const (
 	noChange    changeKind = iota // the event is about no row, as a heartbeat is
 	rowChange                     // the message writes or deletes a row
 	truncation                    // the table was emptied
-	noDocument                    // an update of MongoDB lacks its document; see package internal/appender, stale.go
+	noDocument                    // an update of MongoDB lacks its document; see package internal/append/appender, stale.go
 	keylessNull                   // an unwrapped null without a key, which is harmless only if rows mark their deletes
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // changesOf returns the messages of events as key=value, and the warnings after them.

@@ -7,14 +7,13 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -253,7 +252,7 @@ func hasDoubtfulPoint(cell []byte) bool {
 // inspector returns what searches the cells of a batch, if Next would search any of its rows. It may run on any goroutine.
 func (f *doubtfulPoints) inspector() func(*mapping.Batch) {
 	return func(b *mapping.Batch) {
-		values := opaque.Unwrap(b.Rows.Shredded())
+		values := b.Rows.Shredded()
 		if values == nil || !f.searchesAll.Load() && b.Lines[0] > 2*sampledRows { // some lines are no rows
 			return
 		}

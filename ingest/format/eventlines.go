@@ -8,8 +8,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -16,15 +16,22 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
+
+// Where to find it in this package:
+//
+//   - Change events in Parquet and Arrow: eventrows.go.
+//   - Interpreting Debezium events, including unsent columns and changed keys: debezium.go.
+//   - How change events and Avro are decoded on several cores: decoding.go.
+//   - Whether an empty payload from Pulsar deletes its key: pulsarempty.go.
 
 // The names of the formats.
 const (
@@ -201,10 +208,10 @@ type Settings struct {
 	BinaryColumns []string
 
 	// Batching lets Reader.PeekBatch return the rows of a file as column batches. Package ingest sets it.
-	Batching opaque.Value[rows.Batching]
+	Batching rows.Batching
 
 	// Memory makes a reader skip a row that cannot fit, as a bad record, before it has read all of it. Package ingest sets it.
-	Memory opaque.Value[limits.Memory]
+	Memory limits.Memory
 
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB
 	MaxInflateBytes int64 // of a batch that is compressed inside the format; 512 MiB when 0
@@ -223,7 +230,7 @@ const (
 )
 
 // ErrFormat says that there is no such format.
-var ErrFormat = errors.New("unknown format")
+var ErrFormat = exit.RootCause(exit.Usage, "unknown format", "")
 
 // Validate reports every setting that is wrong.
 func (s Settings) Validate() error {

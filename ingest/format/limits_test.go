@@ -11,7 +11,7 @@ import (
 	pq "github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // endless is a text of one letter without an end.

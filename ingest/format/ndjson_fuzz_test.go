@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -1,8 +1,10 @@
 package format
 
-import "github.com/ledgerfold/ledgerfold/internal/record"
+import (
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+)
 
-// The types of a record. Package internal/record describes their fields.
+// The types of a record. Package internal/decode/record describes their fields.
 type (
 	// Record is a message, a batch of messages, or a marker that ends a transaction. One without messages says only how far the input is.
 	Record = record.Record

@@ -11,16 +11,15 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/arrowrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
-	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
 
 // hasRows reports whether package rows reads the input.
@@ -60,10 +59,10 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
 	// Rows that have come through a pipe do not wait for a batch to fill.
 	if !s.allowsBatches() || whole == nil {
-		s.Batching = opaque.Wrap(rows.Batching{})
+		s.Batching = rows.Batching{}
 	}
-	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: opaque.Unwrap(s.Batching)}
-	text.Memory, text.SkipBytes = opaque.Unwrap(s.Memory), s.skipBytes()
+	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: s.Batching}
+	text.Memory, text.SkipBytes = s.Memory, s.skipBytes()
 	guess := &guessed{warn: s.Warn}
 	defer guess.flush()
 	var file rows.File
@@ -134,7 +133,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 // skipBytes returns the size above which a row is skipped before it is copied, or 0 if none is. A row that may shrink to its record can
 // be larger than a record.
 func (s *Settings) skipBytes() int64 {
-	memory, name := opaque.Unwrap(s.Memory), s.withDefaults().Name
+	memory, name := s.Memory, s.withDefaults().Name
 	keepsPart := s.hasPaths() && len(s.rules().Value) > 0 || len(s.Drop) > 0 || len(s.DeleteWhen) > 0
 	mayShrink := keepsPart || !s.hasPaths()
 	switch {

@@ -11,8 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -126,7 +125,7 @@ func (f *schemas) noteMeaning(rec *Record) {
 	meaning, isKnown := f.meanings[rec.Types]
 	if !isKnown {
 		wrapped, isReshaped := f.reader.Decoder.Meaning(rec.Types)
-		meaning = opaque.Unwrap(wrapped)
+		meaning = wrapped
 		f.meanings[rec.Types] = meaning
 		mapping.AddFact(f.findings, mapping.CurrentSchemas)
 		if isReshaped {

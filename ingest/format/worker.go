@@ -6,7 +6,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
-	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 )
 
 // worker decodes records before it is their turn, on any goroutine; see decoding. Its results are valid until reset.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // Confluent's converter for JSON Schema writes the values of Kafka Connect as its JSON converter does: a date is a number, and a decimal

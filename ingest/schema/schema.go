@@ -22,7 +22,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 )
 
 // ErrData says that a schema does not describe the bytes of a message.
@@ -128,7 +127,7 @@ func (d *Decoder) Key(data []byte) (json []byte, ok bool, err error) {
 
 // Meaning is for the packages of this module. It returns what the schema behind some Decoded.Types says beyond its values: how it reads
 // those of earlier schemas, or nil; and whether Style.IsFormer would write them otherwise.
-func (d *Decoder) Meaning(types *declared.Type) (_ opaque.Value[*evolution.Schema], isReshaped bool) {
+func (d *Decoder) Meaning(types *declared.Type) (_ *evolution.Schema, isReshaped bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	all := map[schemaID]fetched{{}: {decoder: d.file}}
@@ -145,10 +144,10 @@ func (d *Decoder) Meaning(types *declared.Type) (_ opaque.Value[*evolution.Schem
 			for _, alias := range known.root.aliases {
 				s.FormerNames = append(s.FormerNames, shortName(alias))
 			}
-			return opaque.Wrap(s), known.hasTags
+			return s, known.hasTags
 		}
 	}
-	return opaque.Value[*evolution.Schema]{}, isReshaped
+	return nil, isReshaped
 }
 
 // schema returns a schema of the registry, which it asks once.

@@ -2,7 +2,7 @@ package schema
 
 import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // declaring makes the declared type of a schema, which is a tree. A schema can have a record inside of itself,

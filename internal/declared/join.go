@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
 
 // Equal reports whether two types are the same.

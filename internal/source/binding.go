@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Binding is what a topic knows of its entry in a sync file: which source fills it, and with which options. Each cycle
@@ -68,7 +68,8 @@ func parseBinding(text string, m *manifest.Manifest) (b Binding, _ error) {
 }
 
 // ErrRebound says that a topic was filled from another source or with other options than its sync file has now.
-var ErrRebound = errors.New("the topic does not match the sync file")
+var ErrRebound = exit.New(exit.Corrupt, "the topic does not match the sync file",
+	"nothing was added, and the table stays as it is")
 
 // ChangedOptions is the ErrRebound for options that have changed. It has only their names, so its text may be stored.
 type ChangedOptions string
@@ -210,7 +211,7 @@ func (r *Rebinding) AllowsResync(o *Options, version *manifest.Manifest) bool {
 }
 
 // ErrReplaced ends the refusal of a source that another one has replaced. A repair cannot know which of them is right, so it asks.
-var ErrReplaced = errors.New("run `compact sync FILE --resync TOPIC` to go back to this one")
+var ErrReplaced = fmt.Errorf("run %w to go back to this one", commandline.Run("compact sync FILE --resync TOPIC", ""))
 
 // refusal returns the ErrRebound with which an ordinary import stops, or nil.
 func (r *Rebinding) refusal(o *Options, version *manifest.Manifest) error {

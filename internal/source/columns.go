@@ -4,10 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // Columns returns the names of the members that the values of a sample have, in the order of the alphabet.

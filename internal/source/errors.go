@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -28,8 +29,13 @@ func (e *UsageError) WithHint(format string, args ...any) *UsageError {
 
 func (e *UsageError) Unwrap() error { return e.error }
 
+// Is gives the error its exit code.
+func (e *UsageError) Is(target error) bool {
+	return exit.Outcome{Class: exit.Usage, Hint: e.Hint, IsRootCause: true}.Answer(target)
+}
+
 // ErrMissing says that an input does not exist. Such an error is an fs.ErrNotExist, too.
-var ErrMissing = errors.New("input not found")
+var ErrMissing = exit.New(exit.NotFound, "input not found", "")
 
 // ErrEmpty is the cause of an ErrMissing if a folder or a pattern has no files.
 var ErrEmpty = errors.New("there are no such files")
@@ -40,6 +46,7 @@ func Missing(err error) error { return missingError{err} }
 type missingError struct{ error }
 
 func (e missingError) Is(target error) bool {
+	exit.Outcome{Class: exit.NotFound, IsRootCause: true}.Answer(target)
 	return target == ErrMissing || target == fs.ErrNotExist || target == ErrEmpty && errors.Is(e.error, target)
 }
 
@@ -57,5 +64,9 @@ var ErrChanged error = changedError{}
 
 type changedError struct{}
 
-func (changedError) Error() string        { return "it has changed while it was read" }
-func (changedError) Is(target error) bool { return target == manifest.ErrConflict }
+func (changedError) Error() string { return "it has changed while it was read" }
+
+func (changedError) Is(target error) bool {
+	const hint option.Text = "no data is lost. Run the same command again; it reads the input as it is then"
+	return exit.Outcome{Class: exit.Conflict, Hint: hint, IsRootCause: true}.Answer(target) || target == manifest.ErrConflict
+}

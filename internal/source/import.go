@@ -8,12 +8,11 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -60,12 +59,12 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 	if err != nil {
 		return Result{}, err
 	}
-	t.Result.Lag = lag.None // unless add says otherwise
+	t.Result.Lag = NoLag // unless add says otherwise
 	err = topic.Diagnose(ctx, add(t))
 	if t.stopProgress != nil {
 		t.stopProgress()
 	}
-	if err != nil && t.Result.Lag == lag.None {
+	if err != nil && t.Result.Lag == NoLag {
 		t.Result.Lag.IsKnown = false
 	}
 	t.Result.Lag.HasMoved = t.Result.State == ingest.Ingested
@@ -111,7 +110,7 @@ func (t *Import) settleDeleteColumn(ctx context.Context) error {
 	if err != nil || !m.HasDoubt(manifest.DoubtDeleteColumn) {
 		return err
 	}
-	return t.CommitState(ctx, manifest.Append{Settles: m.SettledBy(repairs.Report{Job: repairs.DeleteColumnFound})})
+	return t.CommitState(ctx, manifest.Append{Settles: m.SettledBy(jobreport.Report{Job: jobreport.DeleteColumnFound})})
 }
 
 func (t *Import) noteDoubt(d manifest.Doubt) {
@@ -161,7 +160,7 @@ func (t *Import) NameRejects(file string) {
 func (t *Import) NewObserver() ingest.Observer { return &watch{Import: t} }
 
 // LeftAfter returns what the latest version lacks after an import. If it cannot be read, the backlog is unknown.
-func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *manifest.Manifest) (lag.Backlog, error)) (left lag.Backlog) {
+func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *manifest.Manifest) (Lag, error)) (left Lag) {
 	m, err := t.Topic.Recent(ctx)
 	if err == nil {
 		left, err = beyond(ctx, m)

@@ -9,7 +9,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -107,7 +106,7 @@ type Result struct {
 	ingest.Result
 	Topic   string
 	Deleted int64        // keys that a snapshot lacks
-	Lag     lag.Backlog  // what it has left in the input, also after an error
+	Lag     Lag          // what it has left in the input, also after an error
 	Files   []FileResult // if the input is a set of files
 
 	IsUnfinished bool // the import has succeeded, and has left work for the next cycle

@@ -7,18 +7,19 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // ErrKeyChanged says that the primary key of a change stream has other columns, names or types than the stored rows.
 // All events before the change are committed. The error is also an ingest.ErrBadInput.
-var ErrKeyChanged = errors.New("the primary key has changed")
+var ErrKeyChanged = exit.RootCause(exit.Corrupt, "the primary key has changed",
+	"the events before this one were added, and no row is there twice; see docs/reference/primary-keys.md")
 
 // KeyChangePolicy says what an import does when the primary key of a change stream changes.
 type KeyChangePolicy int

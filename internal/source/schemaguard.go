@@ -8,11 +8,11 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
-	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -173,6 +173,11 @@ func (g *schemaGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *fo
 		return err
 	}
 	renamed := own.Rules.ApplyToType(stored)
+	for i, f := range stored.Fields {
+		if now := renamed.Fields[i].Name; now != f.Name {
+			g.into.Doubts.Raise(manifest.DoubtLostColumn, "a schema has renamed %q to %q", f.Name, now)
+		}
+	}
 	hasOnlySchemas := len(g.into.Saved.Ways) == 1 && !g.into.Saved.Late // other inputs may have columns that no type declares
 	if hasOnlySchemas && !reflect.DeepEqual(renamed, stored) {
 		moves.Types = new(renamed.Join(*rec.Types))

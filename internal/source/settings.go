@@ -7,11 +7,10 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -117,7 +116,7 @@ func (t *Import) FormatFor(ctx context.Context, given format.Settings, w reading
 			WithHint("add {registry %s}", shell.Quote(w.Registry))
 	}
 	f = w.In(given)
-	f.Memory = opaque.Wrap(limits.MemoryOf(ctx))
+	f.Memory = limits.MemoryOf(ctx)
 	f.MayBeUTF8 = f.Encoding != given.Encoding
 	f.MayHaveDecimalPoints = given.DecimalMark == "" && f.DecimalMark == "comma"
 	f.BytesByContent, f.NoNullKeys = t.Saved.Late, !t.Saved.Late

@@ -6,6 +6,10 @@
 //
 // Each system has a folder below this one, and a row in the table of package drivers. Package sourcetest proves
 // the contract for each of them. docs/internals/architecture.md says how to add one.
+//
+// Where to find it:
+//
+//   - Detecting changed source options, or two sources for one topic: binding.go.
 package source
 
 import (
@@ -17,7 +21,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -150,7 +153,7 @@ type Unsubscriber interface {
 
 // Backlog is what a topic lacks of a source.
 type Backlog struct {
-	lag.Backlog
+	Lag
 	HasWork bool   // an import has something to add, to note or to refuse
 	IsEmpty bool   // the source has nothing so far, as a folder without files
 	State   string // stays the same as long as the source does

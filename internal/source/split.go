@@ -36,7 +36,7 @@ type Split struct {
 }
 
 // ErrSplitChanged says that a split cannot be imported as it was planned. An ordinary import can go on from there.
-var ErrSplitChanged = errors.New("the source has changed since the plan was made")
+var ErrSplitChanged = errors.New("the source does not fit a plan")
 
 // splitBytes bounds the size of a split, and so the work that a killed task loses.
 const splitBytes = 256 << 20

@@ -23,6 +23,7 @@ import (
 	"github.com/oklog/ulid/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/contract"
 )
@@ -59,7 +60,8 @@ func (r *Report) add(c Check) {
 }
 
 // ErrUnfit says that a store can't hold topics. It is an objstore.ErrInvalid too.
-var ErrUnfit = errors.New("the store cannot hold topics")
+var ErrUnfit = exit.New(exit.Failed, "the store cannot hold topics",
+	"nothing was committed. Use another store: a folder, AWS S3, or one that passes `compact doctor URL`; see docs/stores.md")
 
 // Err returns nil, or an ErrUnfit with a line for each check that failed.
 func (r Report) Err() error {
@@ -82,7 +84,9 @@ func (e unfitError) Error() string {
 	return b.String()
 }
 
-func (e unfitError) Is(target error) bool { return target == ErrUnfit || target == objstore.ErrInvalid }
+func (e unfitError) Is(target error) bool {
+	return errors.Is(ErrUnfit, target) || errors.Is(objstore.ErrInvalid, target)
+}
 
 // Examination has the arguments of an examination.
 type Examination struct {

@@ -25,7 +25,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 

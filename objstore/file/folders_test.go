@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/staged"
 	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 

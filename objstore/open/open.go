@@ -4,7 +4,7 @@ package open
 import (
 	"context"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
+	"github.com/ledgerfold/ledgerfold/internal/store/storeurl"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/minio"
 )

@@ -10,11 +10,13 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // ErrUnreachable is the error of a call that failed in each of its tries.
-var ErrUnreachable = errors.New("store unreachable")
+var ErrUnreachable = exit.New(exit.Retryable, "store unreachable",
+	exit.HintRetry+". If it keeps failing, check the endpoint and that the server is running")
 
 // Pause waits after the nth try of a call, counting from 1. An error ends the
 // tries.

@@ -24,6 +24,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore/internal/bucket"
 )
 
+// Where to find it in this package:
+//
+//   - How scan opens minio:// without the MinIO client: OpenAlias in alias.go.
+
 // Settings say where a store is. Only Bucket is required.
 type Settings struct {
 	Bucket string

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib/internal/head"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -24,7 +25,7 @@ var (
 	ErrBudget = errors.New("the byte limit of a fetch is reached")
 
 	// ErrTooLarge means that a single block has more than MaxBytes.
-	ErrTooLarge = errors.New("larger than the byte limit of a fetch")
+	ErrTooLarge = exit.New(exit.Usage, "larger than the byte limit of a fetch", "")
 )
 
 // Settings bound the work of a Fetcher. Zero values mean the defaults.

@@ -13,6 +13,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
+// Where to find it in this package:
+//
+//   - When a column of a table file gets a dictionary: leaf.go, dictionary.go.
+
 // groupBytes is when a row group is closed. It is in memory until then, for its
 // columns are written one behind the other.
 const groupBytes = 32 << 20

@@ -12,7 +12,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/internal/test/tabletest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"

@@ -31,10 +31,14 @@ import (
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/ledgerfold/ledgerfold/delta"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
+
+// Where to find it in this package:
+//
+//   - What tables avoid because engines misread it: vectors.go, names.go; isNamedLikeSparksOwn in publish/delta.go.
 
 // Catalog has the metadata of a table. Its tables need no more than that.
 type Catalog interface {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/internal/test/tabletest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"

@@ -19,7 +19,7 @@ import (
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/ledgerfold/ledgerfold/delta"
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -272,7 +272,7 @@ func addedSnapshot(updates []table.Update) (id int64, found bool) {
 // of the commit, and reads the table again.
 type overtaken struct{ error }
 
-func (overtaken) Is(target error) bool { return target == delta.ErrOvertaken }
+func (overtaken) Is(target error) bool { return errors.Is(delta.ErrOvertaken, target) }
 
 // classified adds to an error of a catalog what callers can do about it.
 func classified(err error) error {

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -61,7 +61,7 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 
 	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id, delete-when: amount=6}, {from: none.csv, key: id}]")
 	want(`failed`, 20, "compact", "sync")
-	want(`(?s)health +failing.*Next: compact repair orders\nwarning: a source fails`, 24, "compact", "status")
+	want(`(?s)health +failing.*Next: compact repair orders\n\nnone.csv: A source fails.*Next: compact repair\n`, 24, "compact", "status")
 	for _, answer := range []string{"no", "yes"} {
 		s := start("compact", "repair", "orders")
 		s.await("deletes 1 row,")

@@ -133,7 +133,7 @@ func TestSyncShowsTheProgressOfEachStep(t *testing.T) {
 	}
 	s := openTerminal(t, 200, p.command("compact", "sync", filepath.Join(dir, "sync.yaml")))
 	s.await("")
-	for _, bar := range []string{"ingest orders", "run orders", "publish orders"} {
+	for _, bar := range []string{"ingest orders", "compact orders", "publish orders"} {
 		if !strings.Contains(s.raw, bar) || strings.Contains(s.screen(), bar) {
 			t.Errorf("the bar %q was not shown, or was left on the screen:\n%q", bar, s.raw)
 		}

@@ -8,8 +8,9 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -32,6 +33,7 @@ source. compact status TOPIC lists each doubt with its kind and remedy.
 Use this command after you have checked the table, or if you accept the difference. It clears the
 doubts of the given kinds, or all doubts, and changes no rows. If the problem happens again, the
 topic becomes suspect again. The kind stale says that no sync is meant to read the topic any more.
+The kinds gone and renamed accept that its table has left the database. A history follows its topic.
 
 ` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
@@ -42,7 +44,7 @@ topic becomes suspect again. The kind stale says that no sync is meant to read t
 					return nil, err
 				}
 				if s.Out.IsTerminal() && !s.JSON() {
-					printAcknowledged(s.Out, result)
+					printAcknowledged(s.Out, result, s.Commands())
 					return nil, nil
 				}
 				return nil, s.Answer(result)
@@ -52,8 +54,8 @@ topic becomes suspect again. The kind stale says that no sync is meant to read t
 }
 
 // printAcknowledged says in sentences what acknowledge has done.
-func printAcknowledged(out *output.Writer, a jobs.Acknowledged) {
-	kindsOf := func(doubts []jobs.Doubt) string {
+func printAcknowledged(out *output.Writer, a jobs.Acknowledged, commands commandline.Sync) {
+	kindsOf := func(doubts []health.Doubt) string {
 		var kinds []string
 		for _, d := range doubts {
 			kinds = append(kinds, string(d.Kind))
@@ -66,12 +68,18 @@ func printAcknowledged(out *output.Writer, a jobs.Acknowledged) {
 	if a.IsRetired {
 		out.Paragraph("", a.Topic+": no sync is expected any more.")
 	}
-	if len(a.Removed) == 0 && !a.IsRetired {
+	if a.IsGone {
+		out.Paragraph("", a.Topic+": acknowledged that its table no longer changes.")
+	}
+	if a.History != "" {
+		out.Paragraph("", a.History+": acknowledged with its topic.")
+	}
+	if len(a.Removed) == 0 && !a.IsRetired && !a.IsGone {
 		out.Paragraph("", a.Topic+": nothing to acknowledge.")
 	}
 	if len(a.Doubts) > 0 {
 		out.Paragraph("", a.Topic+" is still suspect because of "+kindsOf(a.Doubts)+".")
-		out.Command("Next: ", "compact status "+shell.Quote(a.Topic))
+		out.Command("Next: ", commands.Command("status", a.Topic))
 	}
 }
 

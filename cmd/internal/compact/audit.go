@@ -14,8 +14,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/audit"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
@@ -69,7 +69,7 @@ func syncerOfAudit(ctx context.Context, s *program.Session, format TableFormat) 
 	if _, err := os.Stat(pipeline.DefaultFile); s.Flags.String("sync") != "" || !errors.Is(err, fs.ErrNotExist) {
 		return syncerOfPlan(ctx, s, format)
 	}
-	y := &syncer{s: s, format: format, file: pipeline.Empty()}
+	y := &syncer{s: s, format: format, file: pipeline.Empty(), metrics: newMetrics(s, "sync")}
 	return y, y.open(ctx)
 }
 

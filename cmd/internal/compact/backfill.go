@@ -13,8 +13,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/internal/backfill"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 )
 
 // PlanCommands returns the commands with which several machines share a compaction, or a backfill of a table in a format.

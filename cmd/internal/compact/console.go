@@ -68,11 +68,14 @@ func newConsole(s *program.Session, store objstore.Store) *console.Console {
 		Tables: func(ctx context.Context, t *manifest.Topic) ([]query.Table, error) {
 			return query.Find(ctx, runner(s), t)
 		},
-		State: runner(s).StateOf,
 	}
 	if os.Getenv("LEDGERFOLD_STORE") == "" {
 		c.StoreFlag = address
 	}
+	j := runner(s)
+	j.Caller.Store = c.StoreFlag // the page is read in no folder
+	j.Caller = j.Caller.Remote()
+	c.State, c.Commands = j.StateOf, j.Caller
 	return c
 }
 

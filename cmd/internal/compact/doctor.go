@@ -5,10 +5,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/checked"
-
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/store/checked"
 	"github.com/ledgerfold/ledgerfold/objstore/doctor"
 )
 

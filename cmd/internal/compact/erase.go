@@ -17,7 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -139,6 +139,10 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 		for _, key := range notFound {
 			misses[key]++
 		}
+		if s.Out.IsTerminal() && !s.JSON() {
+			printErased(s.Out, &r.Result)
+			return nil, err
+		}
 		return nil, cmp.Or(err, s.Answer(struct {
 			jobs.Erased
 			NotFound []string `json:"not_found,omitempty"`
@@ -174,6 +178,26 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 	}
 	_, err = fmt.Fprintf(s.Out, "\nErased the rows of %s from these topics and their tables.\nOther rows that mention a key are kept.\n", erased)
 	return err
+}
+
+// printErased says in a sentence what an erasure has done to a topic and to each of its other topics. --receipts shows the details.
+func printErased(out *output.Writer, r *erase.Result) {
+	what := countOf(int(r.Messages), "message") + " of " + countOf(len(r.Keys), "key")
+	switch {
+	case r.Messages == 0:
+		out.Paragraph(r.Topic+": ", "no message is left to erase.")
+	case r.State == erase.Planned:
+		out.Paragraph(r.Topic+": ", "would erase "+what+".")
+	default:
+		out.Paragraph(r.Topic+": ", "erased "+what+".")
+	}
+	others := slices.Concat(r.DeadLetters, r.Rejects)
+	if r.History != nil {
+		others = append(others, *r.History)
+	}
+	for i := range others {
+		printErased(out, &others[i])
+	}
 }
 
 // originsFirst puts each topic before its history, which refuses to erase keys that the topic still has.

@@ -6,20 +6,17 @@ import (
 	"slices"
 	"time"
 
-	sizes "github.com/ledgerfold/ledgerfold/internal/limits"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	sizes "github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 func ingestCommand() program.Command {
@@ -141,12 +138,12 @@ type ingested struct {
 	Gaps       int64               `json:"gaps"`
 	Version    manifest.Version    `json:"version,string"`
 	Files      []source.FileResult `json:"files,omitempty"` // those with something new, if there are several
-	Doubts     []jobs.Doubt        `json:"doubts,omitempty"`
+	Doubts     []health.Doubt      `json:"doubts,omitempty"`
 }
 
 func printIngested(s *program.Session, r *source.Result) error {
 	answer := ingested{r.Topic, r.State, r.First, r.Last, r.Messages, r.Duplicates, r.Deleted, r.Skipped, r.Rejected, r.Gaps, r.Version, nil, nil}
-	answer.Doubts = jobs.Explain(r.Doubts, r.Topic, commandline.Sync{})
+	answer.Doubts = health.Explain(r.Doubts, r.Topic, s.Commands())
 	all := len(r.Files)
 	answer.Files = slices.DeleteFunc(r.Files, func(f source.FileResult) bool { return f.State != ingest.Ingested })
 	if s.JSON() {

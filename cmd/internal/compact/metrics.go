@@ -22,8 +22,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -49,6 +49,8 @@ type figures struct {
 	// doubts is how many the topic has. Only commands that run on a schedule set it: the series of another one would
 	// raise the alarm long after the repair.
 	doubts segments.Null[int]
+
+	problems segments.Null[int] // that compact status lists; only a sync sets it
 
 	// retainedWAL is null if a sync could not ask its source. The last value then stays, and so does its alarm.
 	retainedWAL segments.Null[int64]
@@ -94,6 +96,9 @@ func (f *figures) registerAs(r prometheus.Registerer, rename func(name, help str
 	if !f.success.IsZero() {
 		set("last_success_timestamp_seconds", "When the command last succeeded on the topic.", float64(f.success.UnixMilli())/1000, nil)
 	}
+	if f.problems.Valid {
+		set("problems", "Problems of the sync that need a person, as compact status lists them.", float64(f.problems.V), nil)
+	}
 	if f.doubts.Valid {
 		set("doubts", "Reasons why the topic may differ from its source; with any, its health is suspect.", float64(f.doubts.V), nil)
 	}
@@ -137,6 +142,13 @@ type metrics struct {
 	latest map[string]figures // of each topic, for Gather; nil if nothing is served
 }
 
+// isPublished reports whether the metrics go anywhere.
+func (m *metrics) isPublished() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.latest != nil || m.s.Flags.String("metrics-file") != "" || m.s.Flags.String("metrics-push") != ""
+}
+
 func newMetrics(s *program.Session, command string) *metrics {
 	return &metrics{s: s, command: command}
 }
@@ -160,6 +172,7 @@ func (m *metrics) add(f figures) {
 		}
 	}
 	f.doubts = cmp.Or(f.doubts, m.latest[f.topic].doubts)
+	f.problems = cmp.Or(f.problems, m.latest[f.topic].problems)
 	f.retainedWAL = cmp.Or(f.retainedWAL, m.latest[f.topic].retainedWAL)
 	m.latest[f.topic] = f
 }

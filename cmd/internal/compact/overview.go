@@ -10,8 +10,9 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -62,7 +63,7 @@ type overview struct {
 	Rows   *int64    `json:"rows,omitempty"` // of the table
 	Synced time.Time `json:"synced_at,omitzero"`
 
-	Doubts []jobs.Doubt `json:"doubts,omitempty"`
+	Doubts []health.Doubt `json:"doubts,omitempty"`
 
 	messages, stored int64
 	err              error
@@ -100,11 +101,11 @@ func listTopics(ctx context.Context, s *program.Session, store objstore.Store, n
 }
 
 // healthCell highlights a health that needs a person.
-func healthCell(health string) any {
-	if health != "" && !jobs.IsHealthy(health) {
-		return output.Alarm(health)
+func healthCell(word string) any {
+	if word != "" && !health.IsHealthy(word) {
+		return output.Alarm(word)
 	}
-	return health
+	return word
 }
 
 func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, name string, reports lag.Reports) overview {
@@ -113,12 +114,12 @@ func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, n
 	if err == nil {
 		m, err = t.Latest(ctx)
 	}
-	var h jobs.State
+	var h health.State
 	if err == nil {
 		h, err = runner(s).StateOf(ctx, t, m, reports)
 	}
 	var stored jobs.Stored
-	if err == nil && h.State != jobs.Damaged {
+	if err == nil && h.State != health.Damaged {
 		stored, err = jobs.StoredBy(ctx, m)
 	}
 	if err != nil {

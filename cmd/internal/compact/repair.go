@@ -14,14 +14,14 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	sizes "github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/repair"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
-	"github.com/ledgerfold/ledgerfold/internal/syncfile"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/repair"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	sizes "github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // RepairCommand returns the command that repairs topics and their tables of a format.
@@ -52,6 +52,8 @@ Runs a sync cycle, and then whatever the topic still needs:
   types    give a column its type back, once no value makes it text
   table    write a damaged table again from its topic
 
+On a terminal, it then offers to acknowledge what no step has ended.
+
 It names each step before it begins. It asks before a resync deletes rows, undoes an overwritten
 file or returns to the former source, and before a rebuild ends fold=all. Without a terminal, it
 stops there unless you add --yes. If only a person can help, it says how, and exits with a code
@@ -76,7 +78,7 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 	if _, err := s.StoreAddress(ctx); err != nil {
 		return nil, false, err
 	}
-	y := &syncer{s: s, format: format, file: pipeline.Empty()}
+	y := &syncer{s: s, format: format, file: pipeline.Empty(), metrics: newMetrics(s, "sync")}
 	return y, false, y.open(ctx)
 }
 
@@ -110,7 +112,10 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	env, _ = y.prepare(env)
 	r := repairPrinter{s: s, isDryRun: env.DryRun, verifies: s.Flags.Bool("verify")}
 	job := repair.Job{Env: env, Memory: y.limits.Memory, Announce: r.announce, Confirm: func(question string) error { return confirmRepair(ctx, s, question) }}
-	job.Choose = func(refusal error) resync.Missing { return chooseMissing(ctx, s, refusal) }
+	job.Choose = func(refusal *resync.Undecided) resync.Missing {
+		return chooseMissing(ctx, s, y.file.Hide(refusal.Reason))
+	}
+	job.Accept = func(p health.Problem) bool { return offerAcknowledgement(ctx, s, p) }
 	job.Verifies = r.verifies
 	if hasFile {
 		job.File = y.file
@@ -164,17 +169,25 @@ func confirmRepair(ctx context.Context, s *program.Session, question string) err
 }
 
 // chooseMissing lets a person decide about the rows that an incomplete source lacks. --yes does not: the rows may well be right.
-func chooseMissing(ctx context.Context, s *program.Session, refusal error) resync.Missing {
+func chooseMissing(ctx context.Context, s *program.Session, reason string) resync.Missing {
 	if !s.Interactive {
 		return ""
 	}
-	_, reason, _ := strings.Cut(program.Redact(refusal), resync.ErrRefused.Error()+": ")
-	reason = strings.Replace(reason, resync.ErrUndecided.Error(), "choose here", 1)
-	answer := resync.Missing(s.Ask(ctx, "The resync has stopped: "+reason+". Type keep to keep those rows, delete to delete them, or nothing to stop: "))
+	answer := resync.Missing(s.Ask(ctx, "The resync has stopped: "+reason+" choose here. Type keep to keep those rows, delete to delete them, or nothing to stop: "))
 	if answer != resync.Keep && answer != resync.Delete {
 		return ""
 	}
 	return answer
+}
+
+// offerAcknowledgement asks a person whether to accept a problem. --yes does not answer that: it would hide the problem from everybody.
+func offerAcknowledgement(ctx context.Context, s *program.Session, p health.Problem) bool {
+	if !s.Interactive || s.Flags.Bool("yes") || s.JSON() {
+		return false
+	}
+	_ = s.Out.Flush() // the program reports errors of the output at its end
+	question := p.Topic + ": " + p.Title + ". " + p.Details() + " Type yes to acknowledge it, or nothing to keep it listed: "
+	return slices.Contains([]string{"yes", "y"}, strings.ToLower(s.Ask(ctx, question)))
 }
 
 // repairPrinter prints the steps of a repair as they begin, and its results.
@@ -204,10 +217,7 @@ func (p *repairPrinter) announce(topic string, step repair.Step) {
 }
 
 func (p *repairPrinter) done(r repair.Result) {
-	isRepeated := r.Err != nil && slices.ContainsFunc(p.failures.Unwrap(), func(err error) bool { return err.Error() == r.Err.Error() })
-	if !isRepeated { // all topics of a server that is down have the same
-		p.failures.Add(r.Err)
-	}
+	p.failures.AddOnce(r.Err) // all topics of a server that is down have the same
 	if len(r.Problems) > 0 && r.Err == nil {
 		p.needPerson++
 	}
@@ -237,15 +247,17 @@ func (p *repairPrinter) done(r repair.Result) {
 		p.say(r.Topic, "no sync had run for too long. Check the schedule, or the topic will be stale again.")
 	}
 	for _, problem := range slices.Concat(r.Problems, r.Notes) {
-		problem.Command = ""
-		printProblem(p.s.Out, r.Topic, problem)
+		if problem.Action == health.Repair || problem.Action == health.Sync { // this command has done that
+			problem.Command = ""
+		}
+		printProblem(p.s.Out, cmp.Or(r.Topic, problem.Name()), problem)
 	}
 	wasHealthy := !r.WasFailing && !r.WasStale && !r.WasSuspect && r.Repaired == 0
 	hasOnlyChecked := p.verifies && !p.isDryRun && len(r.Steps) == 1
 	p.topics++
 	switch {
 	case r.Err != nil, len(r.Problems)+len(r.Notes) > 0:
-	case !p.isDryRun && r.Health == jobs.Failing: // a history, whose main topic has the error
+	case !p.isDryRun && r.Health == health.Failing: // a history, whose main topic has the error
 	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++
 		p.lastHealthy = r.Topic

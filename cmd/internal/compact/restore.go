@@ -6,8 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/restore"
 )
 
@@ -54,7 +53,7 @@ interrupted, run it again.`,
 				return err
 			}
 			for _, warning := range result.Warnings() {
-				s.Log.Warn(commandline.Sync{}.Complete(warning, t.Name()), "topic", t.Name())
+				s.Log.Warn(s.Commands().Fill(warning, t.Name()), "topic", t.Name())
 			}
 			return s.Answer(result)
 		},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
@@ -14,7 +14,7 @@ import (
 // runner returns the jobs with the store, the clock and the log of a command.
 func runner(s *program.Session) *jobs.Runner {
 	return &jobs.Runner{
-		Address: s.Flags.String("store"), Writer: s.Writer(), Log: s.Log, Now: s.Now, OpenTopic: s.TopicIn,
+		Address: s.Flags.String("store"), Writer: s.Writer(), Log: s.Log, Now: s.Now, OpenTopic: s.TopicIn, Caller: s.Commands(),
 		OpenStore: func(ctx context.Context, address string) (objstore.Store, error) {
 			return program.OpenStore(ctx, address, os.Getenv)
 		},
@@ -53,7 +53,7 @@ func (w *runWatch) observe(e compactor.Event) {
 	switch e.Kind {
 	case compactor.Planned:
 		w.bar.Close()
-		w.bar = w.s.NewBar("run "+w.topic, int64(e.Steps), program.Steps)
+		w.bar = w.s.NewBar("compact "+w.topic, int64(e.Steps), program.Steps)
 		w.s.Log.Info(e.Text, "topic", w.topic)
 	case compactor.OutOfTime, compactor.Quarantined:
 		w.s.Log.Warn(e.Text, "topic", w.topic)

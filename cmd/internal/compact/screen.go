@@ -3,6 +3,7 @@ package compact
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -10,10 +11,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
-	"github.com/ledgerfold/ledgerfold/internal/backfill"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -23,7 +23,7 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 		out.Paragraph(fmt.Sprintf("%-12s", name), fmt.Sprintf(format, args...))
 	}
 	line("topic", "%s", st.Topic)
-	out.Highlight(fmt.Sprintf("%-12s", "health"), st.State.State, !jobs.IsHealthy(st.State.State))
+	out.Highlight(fmt.Sprintf("%-12s", "health"), st.State.State, !health.IsHealthy(st.State.State))
 	if st.IsSwitchedOff {
 		line("history of", "%s; it gets no more rows", st.HistoryOf)
 	} else if st.HistoryOf != "" {
@@ -34,7 +34,7 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	}
 	line("messages", "%s", humanize.Comma(st.messages))
 	if !st.Settings.FoldsAs(manifest.Settings{}) { // they outlive their lines in the sync file
-		line("settings", "%s", jobs.FoldOf(st.Settings))
+		line("settings", "%s", health.FoldOf(st.Settings))
 	}
 	for _, table := range st.Tables {
 		if table.Updated.IsZero() {
@@ -71,39 +71,34 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	} else if !st.Synced.IsZero() {
 		line("last error", "none")
 	}
-	problems := st.allProblems()
-	for _, p := range problems {
+	problems, shown := st.Problems, st.Problems
+	if st.HistoryOf != "" {
+		for _, c := range st.TextColumns { // they need nobody
+			shown = append(slices.Clip(shown), c.Problem(st.Commands, st.Topic))
+		}
+	}
+	for _, p := range shown {
 		fmt.Fprintln(out)
 		p.Command = ""
 		printProblem(out, "", p)
 	}
 	fmt.Fprintln(out)
-	topic := shell.Quote(st.Topic)
 	switch {
 	case len(problems) > 0:
 		out.Command("Next: ", problems[0].Command)
 	case st.Backfill != nil && len(st.Backfill.TasksLeft) > 0:
-		out.Command("Unless it is running: ", st.Backfill.Commands.Command(fmt.Sprintf("task %s %d", st.Backfill.ID, st.Backfill.TasksLeft[0])))
+		out.Command("Unless it is running: ", st.Backfill.Commands.Command("task", "", string(st.Backfill.ID), strconv.Itoa(st.Backfill.TasksLeft[0])))
 	case st.Backfill != nil:
-		out.Command("Next: ", st.Backfill.Commands.Command("commit "+string(st.Backfill.ID)))
+		out.Command("Next: ", st.Backfill.Commands.Command("commit", "", string(st.Backfill.ID)))
 	case len(st.Tables) > 0:
-		out.Command("To query it: ", "compact status "+topic+" --query duckdb | python3")
+		out.Command("To query it: ", st.Commands.Command("status", st.Topic, "--query", "duckdb")+" | python3")
 	default:
-		out.Command("To read it: ", "reader read "+topic)
+		out.Command("To read it: ", strings.Trim(st.Commands.Fill("`reader read TOPIC`", st.Topic), "`"))
 	}
-}
-
-// allProblems returns the problems of the topic, and then its text columns.
-func (st *topicStatus) allProblems() []jobs.Problem {
-	problems := append([]jobs.Problem{}, st.Problems...)
-	for _, c := range st.TextColumns {
-		problems = append(problems, c.Problem(st.Commands(), st.Topic))
-	}
-	return problems
 }
 
 // printProblem prints a problem in sentences. subject can be empty.
-func printProblem(out *output.Writer, subject string, p jobs.Problem) {
+func printProblem(out *output.Writer, subject string, p health.Problem) {
 	if subject != "" {
 		subject += ": "
 	}
@@ -169,10 +164,11 @@ func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 		if st.Synced.IsZero() && len(st.Sources) == 0 {
 			synced, behind = "no sync", ""
 		}
-		if err := table.Row(st.Topic, rowsCell(st.Rows), output.Ago(updated, now), synced, behind, healthCell(st.State.State)); err != nil {
+		if err := table.Row(st.Topic, rowsCell(st.Rows), output.Ago(updated, now), synced, behind, healthCell(worstOf(st.State))); err != nil {
 			return err
 		}
-		if len(st.allProblems()) > 0 {
+		isOfMain := func(main *topicStatus) bool { return main.Topic == st.HistoryOf }
+		if len(health.Own(st.Problems)) > 0 || (len(st.Problems) > 0 && !slices.ContainsFunc(all, isOfMain)) {
 			troubled = append(troubled, st)
 		}
 	}
@@ -187,7 +183,7 @@ func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 			subject += fmt.Sprintf(" and %d more", len(group)-1)
 		}
 		fmt.Fprintln(out)
-		printProblem(out, subject, group[0].allProblems()[0])
+		printProblem(out, subject, group[0].Problems[0])
 		more -= len(group)
 	}
 	if more > 0 {
@@ -199,11 +195,12 @@ func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 
 // byProblem groups the topics whose worst problems are the same, as when their server is down.
 func byProblem(troubled []*topicStatus) (groups [][]*topicStatus) {
-	at := make(map[jobs.Problem]int)
+	at := make(map[health.Problem]int)
 	for _, st := range troubled {
-		worst := st.allProblems()[0]
-		if worst.Kind == jobs.Stale { // one schedule runs them all
-			worst = jobs.Problem{Kind: worst.Kind, Command: worst.Command}
+		worst := st.Problems[0]
+		worst.Topic = ""
+		if worst.Cause == health.NoCycle { // one schedule runs them all
+			worst = health.Problem{Kind: worst.Kind, Command: worst.Command}
 		}
 		if _, isKnown := at[worst]; !isKnown {
 			at[worst] = len(groups)
@@ -212,6 +209,14 @@ func byProblem(troubled []*topicStatus) (groups [][]*topicStatus) {
 		groups[at[worst]] = append(groups[at[worst]], st)
 	}
 	return groups
+}
+
+// worstOf returns the word for a list of topics: the health, unless a healthy topic has a problem.
+func worstOf(st health.State) string {
+	if len(st.Problems) > 0 {
+		return st.Problems[0].Kind
+	}
+	return st.State
 }
 
 func rowsCell(rows *int64) string {

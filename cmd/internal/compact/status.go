@@ -5,34 +5,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
-	"github.com/ledgerfold/ledgerfold/internal/backfill"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // topicStatus is the answer of status. All but the health and the lag comes from the manifest.
 type topicStatus struct {
 	Topic string `json:"topic"`
-	jobs.State
+	health.State
 	Notes []string `json:"notes,omitempty"` // what the topic lacks of its source by design, or what has become of the source
 
-	TextColumns []jobs.TextColumn `json:"text_columns,omitempty"`
+	TextColumns []health.TextColumn `json:"text_columns,omitempty"`
 
 	Audits []manifest.Audit `json:"audits,omitempty"` // of each table
 
@@ -91,7 +92,7 @@ func baseOf(ctx context.Context, m *manifest.Manifest) (*baseStatus, error) {
 }
 
 func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) (*topicStatus, error) {
-	state, err := runner(s).StateOf(ctx, t, m, reports)
+	facts, err := runner(s).FactsOf(ctx, t, m, reports)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +102,8 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	}
 	st := &topicStatus{
 		Topic:            m.Name,
-		State:            state,
+		State:            health.OfTopic(facts),
+		TextColumns:      facts.TextColumns,
 		messages:         jobs.MessagesOf(m),
 		Audits:           m.Audits,
 		Folder:           m.Topic,
@@ -176,33 +178,41 @@ func runStatus(ctx context.Context, s *program.Session) error {
 		s.Log.Warn("the lag of the sources or the age of the table is not known", "err", lagErr)
 	}
 	all, failures := readStatuses(ctx, s, store, names, reports)
-	var pending []lag.Pending
+	syncs := health.SyncFacts{Wrong: withWrongFile(ctx, s, all), Caller: s.Commands(), Now: s.Now()}
 	if len(s.Args) == 0 {
-		pending = reports.Pending(names, s.Now())
+		syncs.Reports, syncs.Topics = reports, names
 	}
-	if err := printStatuses(s, all, pending); err != nil {
+	others := health.OfSyncs(syncs)
+	if err := printStatuses(s, all, others); err != nil {
 		return err
 	}
-	fileErr := checkDefaultFile(ctx, all)
-	switch {
-	case s.Flags.Bool("check"):
-		failures.Add(cmp.Or(fileErr, lagErr, checkStatuses(all, pending, len(names))))
-	case fileErr != nil:
-		s.Log.Warn(fileErr.Error())
+	for _, source := range syncs.Reports.Pending(names, s.Now()) {
+		if source.Cause == "" {
+			s.Log.Warn("a source has nothing to import yet", "source", source.From)
+		}
+	}
+	if s.Flags.Bool("check") {
+		failures.Add(cmp.Or(lagErr, checkStatuses(all, others, len(names))))
 	}
 	return failures.Err()
 }
 
-// checkDefaultFile returns an error if this program syncs one of some topics with the default file, and that has a mistake. A sync cannot
-// record that in the store. The error does not quote the file, which can have secrets.
-func checkDefaultFile(ctx context.Context, all []*topicStatus) error {
-	isOfFile := func(st *topicStatus) bool {
-		return st.Schedule.Program == commandline.ProgramFor(deltaTables.Kind) && commandline.IsDefaultFile(st.Schedule.File)
+// withWrongFile returns the schedule of one of some topics if its sync file is that of this command, and has a mistake. So the mistake
+// shows before a cycle has met it.
+func withWrongFile(ctx context.Context, s *program.Session, all []*topicStatus) []lag.Schedule {
+	name := cmp.Or(s.Commands().File, pipeline.DefaultFile)
+	own, err := os.Stat(name)
+	if err != nil || !own.Mode().IsRegular() {
+		return nil
 	}
-	if slices.ContainsFunc(all, isOfFile) && pipeline.HasMistake(ctx, pipeline.DefaultFile, parseOptionsFor(deltaTables).Flags) {
-		return errors.New("no sync can run, because " + pipeline.DefaultFile + " has a mistake; `compact sync --dry-run` shows it")
+	at := slices.IndexFunc(all, func(st *topicStatus) bool {
+		synced, err := os.Stat(st.Schedule.File)
+		return err == nil && os.SameFile(own, synced) && st.Schedule.Program == commandline.ProgramFor(deltaTables.Kind)
+	})
+	if at < 0 || !pipeline.HasMistake(ctx, name, parseOptionsFor(deltaTables).Flags) {
+		return nil
 	}
-	return nil
+	return []lag.Schedule{all[at].Schedule}
 }
 
 // namedOrAllTopics returns the topics that the arguments name or match, or without arguments all topics.
@@ -259,14 +269,10 @@ func readStatus(ctx context.Context, s *program.Session, store objstore.Store, n
 	if err != nil {
 		s.Log.Warn("the tables of the topic are not known", "err", err)
 	}
-	st.TextColumns, err = jobs.TextColumnsOf(ctx, t, m, st.Commands())
-	if err != nil && st.State.State != jobs.Damaged {
-		s.Log.Warn("it is not known whether columns have become text", "err", err)
-	}
 	return st, nil
 }
 
-func printStatuses(s *program.Session, all []*topicStatus, pending []lag.Pending) error {
+func printStatuses(s *program.Session, all []*topicStatus, others []health.Problem) error {
 	isBrief := !s.JSON() && s.Out.IsTerminal() && !s.Flags.Bool("details")
 	var err error
 	switch {
@@ -282,16 +288,16 @@ func printStatuses(s *program.Session, all []*topicStatus, pending []lag.Pending
 			err = printDetails(s, all[i])
 		}
 	}
-	err = cmp.Or(err, s.Out.Flush())
-	for _, source := range pending {
-		switch {
-		case source.Cause == "":
-			s.Log.Warn("a source has nothing to import yet", "source", source.From)
-		default:
-			s.Log.Warn("a source fails, and has no topic yet", "source", source.From, "reason", source.Cause, "remedy", "run `compact repair`")
+	for _, p := range others {
+		if isBrief {
+			fmt.Fprintln(s.Out)
+			printProblem(s.Out, p.Name(), p)
+			continue
 		}
+		err = cmp.Or(err, s.Out.Flush())
+		s.Log.Warn(strings.ToLower(p.Title[:1])+p.Title[1:], "subject", p.Name(), "reason", p.Summary, "remedy", "run `"+p.Command+"`")
 	}
-	return err
+	return cmp.Or(err, s.Out.Flush())
 }
 
 func printDetails(s *program.Session, st *topicStatus) error {
@@ -311,30 +317,15 @@ func printDetails(s *program.Session, st *topicStatus) error {
 }
 
 // checkStatuses is the verdict of --check.
-func checkStatuses(all []*topicStatus, pending []lag.Pending, topics int) error {
-	var faults []string
+func checkStatuses(all []*topicStatus, others []health.Problem, topics int) error {
+	var problems []health.Problem
 	for _, st := range all {
-		if len(st.Problems) > 0 {
-			faults = append(faults, st.Topic+" is "+st.Problems[0].Kind)
-		} else if st.HistoryOf == "" && len(st.TextColumns) > 0 { // a history keeps the values that were corrected
-			faults = append(faults, st.Topic+" has a value that does not fit its table")
-		}
+		problems = append(problems, st.Problems...)
 	}
-	for _, source := range pending {
-		if source.Cause != "" {
-			faults = append(faults, source.From+" is "+jobs.Failing)
-		}
+	if err := health.Verdict(append(problems, others...)); err != nil || topics > 0 {
+		return err
 	}
-	const most = 10
-	switch {
-	case len(faults) > most:
-		return fmt.Errorf("the check has failed: %s, and %d more", strings.Join(faults[:most], ", "), len(faults)-most)
-	case len(faults) > 0:
-		return fmt.Errorf("the check has failed: %s", strings.Join(faults, ", "))
-	case topics == 0:
-		return errors.New("the check has failed: the store has no topics")
-	}
-	return nil
+	return errors.New("the check has failed: the store has no topics")
 }
 
 const wordsHelp = `ROWS counts the rows of the table, and MESSAGES those of the log.`

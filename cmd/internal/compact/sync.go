@@ -20,9 +20,11 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -85,6 +87,7 @@ makes the topic match its source again.`,
 			}
 			y, err := syncerOfCommand(ctx, s, format)
 			if err != nil {
+				raiseAlarm(ctx, s, format, env, y, err)
 				return err
 			}
 			if env.DryRun && format.Try != nil {
@@ -122,6 +125,8 @@ type syncer struct {
 	limits  pipeline.Limits
 	store   objstore.Store
 	metrics *metrics
+
+	hasMistake bool // the last reload has failed
 }
 
 // syncerOfCommand returns the syncer for the file on the command line, or else for the default file.
@@ -151,6 +156,30 @@ func defaultSyncer(ctx context.Context, s *program.Session, format TableFormat) 
 		return y, err
 	}
 	return y, program.CheckStoreVariable(s.Flags.String("store"))
+}
+
+// raiseAlarm tells the alarms of a scheduled sync why it cannot begin. y is nil unless the file was read.
+func raiseAlarm(ctx context.Context, s *program.Session, format TableFormat, env pipeline.Env, y *syncer, err error) {
+	name := cmp.Or(cmp.Or(s.Args...), s.Flags.String("sync"), pipeline.DefaultFile)
+	if info, statErr := os.Stat(name); s.Interactive || env.DryRun || statErr != nil || !info.Mode().IsRegular() {
+		return
+	}
+	if y != nil && y.store == nil {
+		env, _ = y.prepare(env)
+		y.file.RaiseStoreAlarm(ctx, env, err)
+		return
+	}
+	if !errors.Is(err, pipeline.ErrFile) {
+		return
+	}
+	if address, err := syncfile.StoreOf(ctx, name); err == nil && address != "" {
+		_ = s.Prefer(map[string]string{"store": address}) // the flag takes any text
+	}
+	if s.Flags.String("store") != "" {
+		env.Store, _ = s.Store(ctx) // without it, only the notification is sent
+	}
+	env.Jobs, env.Topics.Now = format.runner(s), s.Now
+	pipeline.RaiseFileAlarm(ctx, name, env)
 }
 
 // withSourceHint explains the error of a user who has named an address, a folder or a data file in place of a sync file.
@@ -223,6 +252,7 @@ func (y *syncer) reload(ctx context.Context) error {
 	if err == nil && !maps.Equal(file.Flags, y.file.Flags) {
 		err = program.Usagef("a new store, limit, catalog or address of metrics in %s needs a restart", file.Name)
 	}
+	y.hasMistake = err != nil
 	if err != nil {
 		return fmt.Errorf("the last good file is still used: %w", err)
 	}
@@ -281,6 +311,7 @@ func (y *syncer) prepare(env pipeline.Env) (pipeline.Env, *program.Session) {
 	s := *y.s
 	s.Log = y.file.Logger(s.Log)
 	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
+	env.HasMistake, env.IsMeasured = y.hasMistake, y.metrics.isPublished()
 	env.Progress, env.AuditProgress = progressOf(&s, "ingest"), progressOf(&s, "audit")
 	if y.format.Catalog != nil {
 		env.Catalog = y.format.Catalog(&s)
@@ -366,7 +397,12 @@ func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipel
 	if shard.Index > 0 { // a Pushgateway would keep only the last of them
 		all += strconv.Itoa(shard.Index)
 	}
-	y.metrics.add(newFigures(ctx, all, err, jobs.Actual{}, nil))
+	others := newFigures(ctx, all, err, jobs.Actual{}, nil)
+	others.problems.Valid = len(report.Results) > 0
+	for _, j := range report.Judged { // in one series, because that of a topic outlives its line in the sync file
+		others.problems.V += len(health.Own(j.Problems))
+	}
+	y.metrics.add(others)
 	for _, source := range report.Sources {
 		if source.IsStuck {
 			y.s.Log.Error("the source is stuck", "topic", source.Topic, "source", source.From, "lag_seconds", source.Seconds)
@@ -383,7 +419,7 @@ func newSyncTable(s *program.Session, isPlan bool) *output.Table {
 		return table
 	}
 	table := output.NewTable(s.Out, "topic", "state", "added", "rows", "requests", "table", "health")
-	table.MayHide("table", "requests")
+	table.MayHide("requests", "table")
 	return table
 }
 

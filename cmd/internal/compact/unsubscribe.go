@@ -1,14 +1,18 @@
 package compact
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 func unsubscribe() program.Command {
@@ -16,10 +20,11 @@ func unsubscribe() program.Command {
 		return !slices.Contains([]string{"from", "source", "partition", "publication", "slot"}, d.Name) && !strings.HasPrefix(d.Name, "pulsar-")
 	})
 	return program.Command{
-		Name:  "unsubscribe",
-		Usage: "remove a Pulsar subscription or a Postgres replication slot",
-		Args:  "[TOPIC]",
-		Flags: program.OptionFlags(options),
+		Name:     "unsubscribe",
+		Usage:    "remove a Pulsar subscription or a Postgres replication slot",
+		Args:     "[TOPIC]",
+		Flags:    append(program.OptionFlags(options), boolFlag("forget", "only stop listing it as a problem, because another program reads it or its server is gone")),
+		Explicit: []string{"forget"},
 		Detail: `Example:
   compact unsubscribe orders --from pulsar://broker:6650/public/default/orders
   compact unsubscribe --from postgres://lake@db:5432/shop --publication lake
@@ -51,7 +56,10 @@ because of the gap.`,
 			if len(s.Args) > 0 {
 				topic = s.Args[0]
 			}
-			removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: store})
+			if s.Flags.Bool("forget") {
+				return forgetHold(ctx, s, store)
+			}
+			removed, err := pipeline.Unsubscribe(ctx, store, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
 			if err != nil {
 				return err
 			}
@@ -73,4 +81,22 @@ because of the gap.`,
 type unsubscribed struct {
 	Topic         string   `json:"topic,omitempty"`
 	Subscriptions []string `json:"subscriptions"`
+}
+
+// forgetHold is unsubscribe with --forget.
+func forgetHold(ctx context.Context, s *program.Session, store objstore.Store) error {
+	name := cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription"))
+	if name == "" {
+		return program.Usagef("--forget needs --slot or --pulsar-subscription")
+	}
+	wasListed, err := lag.Release(ctx, store, []string{name})
+	if err == nil && !wasListed {
+		err = program.Missing(fmt.Errorf("no sync of this store has used %q", name))
+	}
+	if err != nil {
+		return err
+	}
+	return s.Answer(struct {
+		Forgotten string `json:"forgotten"`
+	}{name})
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -88,6 +89,6 @@ func verifyTopic(ctx context.Context, s *program.Session, t *manifest.Topic, o j
 		Topic   string             `json:"topic"`
 		Version manifest.Version   `json:"version,string"`
 		Damaged []manifest.Damaged `json:"damaged"`
-		Doubts  []jobs.Doubt       `json:"doubts,omitempty"`
+		Doubts  []health.Doubt     `json:"doubts,omitempty"`
 	}{v.Topic, v.Version, []manifest.Damaged{}, v.Doubts})
 }

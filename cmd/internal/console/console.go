@@ -24,14 +24,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 // Console describes the topics of a store. All fields but StoreFlag must be set.
@@ -43,7 +43,10 @@ type Console struct {
 	ParseTime func(string) (time.Time, error)
 
 	// State returns the state of the latest version of a topic, as compact status shows it.
-	State func(context.Context, *manifest.Topic, *manifest.Manifest, lag.Reports) (jobs.State, error)
+	State func(context.Context, *manifest.Topic, *manifest.Manifest, lag.Reports) (health.State, error)
+
+	// Commands says how the commands for the problems of no topic are written.
+	Commands commandline.Sync
 
 	// Tables returns the published tables of a topic.
 	Tables func(context.Context, *manifest.Topic) ([]query.Table, error)
@@ -206,6 +209,7 @@ type list struct {
 	Topics []string `json:"topics"`
 
 	Pending []lag.Pending `json:"pending_sources,omitempty"`
+	Notes   []Note        `json:"notes,omitempty"` // the problems of no topic
 }
 
 // topics sends a line for each topic as soon as it is known, so that the page of a large store fills
@@ -221,7 +225,11 @@ func (c *Console) topics(out http.ResponseWriter, r *http.Request) {
 	lines, flush := json.NewEncoder(out), http.NewResponseController(out).Flush
 	reports := c.lagReports(ctx)
 	all, _ := reports() // the line of each topic reports the error
-	_ = lines.Encode(list{c.Now().UnixMilli(), names, all.Pending(names, c.Now())})
+	first := list{Now: c.Now().UnixMilli(), Topics: names, Pending: all.Pending(names, c.Now())}
+	for _, p := range health.OfSyncs(health.SyncFacts{Reports: all, Topics: names, Caller: c.Commands, Now: c.Now()}) {
+		first.Notes = append(first.Notes, c.noteOf("bad", p))
+	}
+	_ = lines.Encode(first)
 	_ = flush()
 	for l := range c.lines(ctx, names, reports) {
 		limitWrite(out, 0)
@@ -284,11 +292,11 @@ func (c *Console) lineOf(ctx context.Context, name string, reports lagReports) (
 	if err != nil {
 		return l, err
 	}
-	health, err := c.healthOf(ctx, t, m, reports)
+	h, err := c.healthOf(ctx, t, m, reports)
 	if err == nil {
-		health.Cycles = nil // only the page of a topic shows them
+		h.Cycles = nil // only the page of a topic shows them
 	}
-	return line{Topic: name, Summary: &summary, Health: health}, err
+	return line{Topic: name, Summary: &summary, Health: h}, err
 }
 
 func failed(name string, err error) line {

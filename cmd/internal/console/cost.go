@@ -3,7 +3,7 @@ package console
 import (
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 )
 
 // RequestCost is what the requests of a topic's cycles cost. Idle cycles leave no record, so it is a lower bound.

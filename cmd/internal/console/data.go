@@ -8,10 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 // Summary is the row of a topic in the list of all topics. It comes from the manifest alone.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -8,17 +9,18 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
-	"github.com/ledgerfold/ledgerfold/internal/audit"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Health says what is wrong with a topic, and what to type.
 type Health struct {
-	State string `json:"health"` // as compact topics shows it
+	State string `json:"health"`                  // as compact topics shows it
+	Worst string `json:"worst_problem,omitempty"` // its kind
 	Notes []Note `json:"notes,omitempty"`
 	lag.Status
 
@@ -60,29 +62,24 @@ func (c *Console) healthAndTableOf(ctx context.Context, t *manifest.Topic, m *ma
 	if err != nil {
 		return nil, err
 	}
-	texts, err := jobs.TextColumnsOf(ctx, t, m, h.commands)
-	if err != nil && h.State != jobs.Damaged {
-		return nil, err
-	}
-	for _, column := range texts {
-		if c.isReport { // which has no data
-			column.Key, column.Value = nil, ""
+	if m.IsHistory() { // its text columns need nobody
+		texts, err := jobs.TextColumnsOf(ctx, t, m, h.commands)
+		if err != nil && h.State != health.Damaged {
+			return nil, err
 		}
-		h.Notes = append(h.Notes, c.noteOf("wait", column.Problem(h.commands, m.Name), h.commands))
+		for _, column := range texts {
+			h.Notes = append(h.Notes, c.noteOf("wait", column.Problem(h.commands, m.Name)))
+		}
 	}
 	return h, h.FindTable(ctx, t)
 }
 
 // noteOf returns the note for a problem of compact status.
-func (c *Console) noteOf(level string, p jobs.Problem, commands commandline.Sync) Note {
-	n := Note{Level: level, Title: p.Title, Text: p.Text, Command: p.Command}
-	if p.Remedy != "" {
-		n.Text += " " + strings.ToUpper(p.Remedy[:1]) + p.Remedy[1:] + "."
+func (c *Console) noteOf(level string, p health.Problem) Note {
+	if c.isReport && p.Cause == health.Text { // a report has no data
+		p.Text = strings.ToUpper(p.Summary[:1]) + p.Summary[1:] + "."
 	}
-	if c.StoreFlag != "" && commands.File == "" { // a sync file names the store
-		n.Command += " --store " + quoted(c.StoreFlag)
-	}
-	return n
+	return Note{Level: level, Title: p.Title, Text: p.Details(), Command: p.Command}
 }
 
 // healthOf returns the health of m, the latest version of t. The worst comes first.
@@ -95,15 +92,13 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 	if err != nil {
 		return nil, err
 	}
-	h := &Health{State: state.State, IsUnknown: state.Damaged == nil, Status: state.Status, Rows: state.Rows, commands: state.Commands()}
+	h := &Health{State: state.State, IsUnknown: state.Damaged == nil, Status: state.Status, Rows: state.Rows, commands: state.Commands}
 	h.Requests = c.requestCostOf(state.Usage)
 	for _, p := range state.Problems {
-		level := "bad"
-		if p.Kind == lag.Behind {
-			level = "wait"
-		}
-		h.Notes = append(h.Notes, c.noteOf(level, p, h.commands))
+		h.Notes = append(h.Notes, c.noteOf("bad", p))
+		h.Worst = cmp.Or(h.Worst, p.Kind)
 	}
+
 	open, err := m.OpenTransactions(ctx)
 	if err != nil {
 		return nil, err

@@ -5,18 +5,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold"
-
 	"github.com/chromedp/chromedp"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
 func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 	objects, _ := newTopics(t, "orders")
 	board, now := lag.Open(t.Context(), objects, "file", lag.Schedule{}), newConsole(objects).Now()
-	board.Imported("orders", "kafka://broker/orders", now, lag.Backlog{IsKnown: true, Records: 17, Retained: 3 << 30}, kafka.ErrLost)
+	board.Imported("orders", "kafka://broker/orders", now, source.Lag{IsKnown: true, Records: 17, Retained: 3 << 30}, lag.Cause{Text: kafka.ErrLost.Error()})
 	board.Published("orders", now)
 	if _, err := board.Save(t.Context(), now); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestAYoungTopicGetsNoEstimates(t *testing.T) {
 	}
 	began := time.Now()
 	board := lag.Open(t.Context(), objects, "file", lag.Schedule{})
-	board.Imported("orders", "orders.csv", began, lag.None, nil)
+	board.Imported("orders", "orders.csv", began, source.NoLag, nil)
 	for range 2 {
 		board.Record("orders", lag.Cycle{At: began, Added: 1, Requests: lag.Requests{Gets: 3, Puts: 1}})
 	}

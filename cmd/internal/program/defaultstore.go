@@ -7,16 +7,23 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/syncfile"
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 )
 
 var errNoStore = Usagef("no store is given").WithHint("add --store FOLDER or --store s3://bucket/prefix, set LEDGERFOLD_STORE, " +
 	"or work in a folder whose ledgerfold.yaml names a store; `compact init SOURCE` writes that file")
 
-// StoreAddress returns the address in --store, in its variable, or else in the default sync file. Afterwards the flag has it.
+// StoreAddress returns the address in --store, in the file of --sync, in the variable of --store, or else in the default sync file.
+// Afterwards the flag has it.
 func (s *Session) StoreAddress(ctx context.Context) (string, error) {
+	if s.IsTyped("sync") && !s.IsTyped("store") && !s.hasReadSync {
+		s.hasReadSync = true
+		if err := s.takeStoreOf(ctx, s.Flags.String("sync")); err != nil {
+			return "", err
+		}
+	}
 	if address := s.Flags.String("store"); address != "" {
 		return address, nil
 	}
@@ -32,6 +39,22 @@ func (s *Session) StoreAddress(ctx context.Context) (string, error) {
 			WithHint("give it a value, or unset it to use the store of %s. Nothing was done", commandline.DefaultFile)
 	}
 	return address, s.Flags.Set("store", address)
+}
+
+// takeStoreOf gives the flag the store of a sync file, if that names one. A pipe can be read only once, so it is left to its command.
+func (s *Session) takeStoreOf(ctx context.Context, name string) error {
+	info, err := os.Stat(name)
+	if err != nil {
+		return Missing(err)
+	}
+	if !info.Mode().IsRegular() {
+		return nil
+	}
+	address, err := syncfile.StoreOf(ctx, name)
+	if err != nil || address == "" {
+		return err
+	}
+	return s.Flags.Set("store", address)
 }
 
 // HasEmptyStoreVariable reports whether LEDGERFOLD_STORE is set to nothing. A script that does so by mistake

@@ -5,68 +5,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"slices"
-	"syscall"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
-	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/delta"
-	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/backfill"
-	"github.com/ledgerfold/ledgerfold/internal/history"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
-	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
-	"github.com/ledgerfold/ledgerfold/internal/syncfile"
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
-	"github.com/ledgerfold/ledgerfold/kafka"
-	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore"
-	"github.com/ledgerfold/ledgerfold/objstore/doctor"
-	"github.com/ledgerfold/ledgerfold/objstore/retry"
-	"github.com/ledgerfold/ledgerfold/publish"
-	"github.com/ledgerfold/ledgerfold/readerlib"
-	"github.com/ledgerfold/ledgerfold/readerlib/fetch"
-	"github.com/ledgerfold/ledgerfold/restore"
-	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
-// Code is the exit code of a program. Schedulers can run a command again after
-// Retryable and Conflict; the other failures need a person.
+// Code is the exit code of a program: an exit.Class, Done, or that of a signal.
 type Code int
 
 // The codes. Scripts depend on them.
 const (
 	Done       Code = 0 // done, or nothing to do
-	Failed     Code = 1 // any other failure
-	Usage      Code = 2 // wrong arguments, settings or credentials
-	NotFound   Code = 3 // a topic, version, tag, key or file does not exist
-	Retryable  Code = 4 // the store is unreachable, or the outcome of a commit unknown
-	Conflict   Code = 5 // other writers were faster every time, or the name is taken
-	Corrupt    Code = 6 // a bad input line, or stored data is damaged
+	Failed          = Code(exit.Failed)
+	Usage           = Code(exit.Usage)
+	NotFound        = Code(exit.NotFound)
+	Retryable       = Code(exit.Retryable)
+	Conflict        = Code(exit.Conflict)
+	Corrupt         = Code(exit.Corrupt)
 	Interrupt  Code = 130
 	Terminated Code = 143
 )
 
 // ErrSyncFileExists is the error of "compact init", which never overwrites a file.
-var ErrSyncFileExists = errors.New(commandline.DefaultFile + " already exists")
-
-// Hints that several errors share. A command that commits more than once may have done
-// so before it failed.
-const (
-	hintRestore = "other stored data is kept. `compact repair TOPIC --verify` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
-	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
-	hintRetry   = "no data is lost; run the same command again"
-)
+var ErrSyncFileExists = exit.New(exit.Usage, commandline.DefaultFile+" already exists",
+	"nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file")
 
 // The hints of limits.NeedsMemory.
 const (
@@ -75,155 +43,32 @@ const (
 	hintLargeRow    option.Text = ". Or shrink or delete that row in its source; a history still has it then"
 )
 
-// outcomes give each error that callers can tell apart its exit code, and a hint: is the
-// data safe, and what to type now. The first match counts.
-var outcomes = []struct {
-	err  error
-	code Code
-	hint option.Text
-}{
-	// It wraps the error of an object that is listed and gone.
-	{manifest.ErrBehind, Retryable, "no data is lost, and earlier commits are kept. Run the same command again later; `compact doctor` tests whether the store can hold topics"},
-	// It wraps manifest.ErrMissing, so it must be before it.
-	{readerlib.ErrSnapshotExpired, Retryable, "no data is lost, and what was printed is correct. gc deleted the version during the read; read again"},
-	{readerlib.ErrBadRange, Usage, ""},
-	{readerlib.ErrTrimmed, NotFound, ""},
-	{readerlib.ErrStaleCursor, NotFound, "nothing was printed. Discard what the job has derived from the topic, and read it again from the beginning"},
-	{fetch.ErrTooLarge, Usage, ""},
-
-	{syncfile.ErrFile, Usage, ""},
-	{history.ErrRefused, Usage, ""},
-	{ErrSyncFileExists, Usage, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
-	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},
-
-	// It is a manifest.ErrConflict, and may be wrapped in an error of the input.
-	{source.ErrChanged, Conflict, "no data is lost. Run the same command again; it reads the input as it is then"},
-
-	{ingest.ErrFormat, Usage, ""},
-	{reading.ErrContradicts, Usage, "nothing was added. Leave out the conflicting options, or use another topic. To use the new options from now on, add {reset-reading true}; existing messages do not change"},
-	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
-	{audit.ErrDifferent, Corrupt, "the topic is suspect now; run `compact repair`"},
-	{audit.ErrNoTable, NotFound, "`compact sync` or `compact publish TOPIC` makes one; compact-iceberg audits an Iceberg table"},
-	{resync.ErrRefused, Corrupt, "the resync has changed no row"},
-	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
-	// It wraps the error of the line, which may have another code.
-	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. If a record did not fit into the memory, copy it from its source instead and raise the limit; with a sync file, raise the limit, and `compact repair` adds the record unless the topic has fold=all"},
-	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/reference/primary-keys.md"},
-	{ingest.ErrBadRecord, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue"},
-	{ingest.ErrBadInput, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again"},
-	{ingest.ErrDoubles, Retryable, "no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again"},
-
-	{compactor.ErrNoPlan, NotFound, "nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`"},
-	{compactor.ErrNoTask, Usage, ""},
-	{compactor.ErrNotDone, Retryable, "no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again"},
-	{backfill.ErrNeedsMemory, Usage, "no data is lost. Give the task that much memory, or make another plan with the --max-memory of the tasks"},
-	{backfill.ErrVoid, Conflict, "no data is lost. Make another plan with `compact plan TOPIC --backfill`, or let `compact sync` import the source"},
-	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
-	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. Without a sync file, ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
-	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},
-
-	{failure.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check that the server is running, and its address; then run the same command again"},
-	{failure.ErrBlocked, Retryable, "no data is lost, and earlier commits are kept. Run the same command again"},
-	{failure.ErrDenied, Usage, "earlier commits are kept. Check the login (for Postgres also PGPASSWORD), and whether it may read the source"},
-	{failure.ErrLost, Corrupt, "nothing was added after them"},
-	{failure.ErrProtocol, Failed, "no data is lost, and earlier commits are kept"},
-
-	{kafka.ErrSettings, Usage, "nothing was done. docs/reference/kafka-security.md has examples"},
-	{kafka.ErrDenied, Usage, "earlier commits are kept. Check {kafka-user}, LEDGERFOLD_KAFKA_PASSWORD and {kafka-sasl}, and what the user may do (kafka-acls.sh --list)"},
-	{kafka.ErrNoTopic, NotFound, "`kafka-topics.sh --bootstrap-server HOST:PORT --list` lists the topics, and with --create --topic TOPIC --partitions N it makes one"},
-	{kafka.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check that the brokers are running, their address, and whether they require TLS or a login ({kafka-security}, {kafka-user}); then run the same command again"},
-	{kafka.ErrRegistry, Retryable, "no data is lost, and earlier commits are kept. Check {registry} and LEDGERFOLD_REGISTRY_SECRET; then run the same command again"},
-	{kafka.ErrNotEmpty, Conflict, "nothing was written. Use an empty topic"},
-	{kafka.ErrExpired, Usage, "messages that were committed before stay. Keep them: `kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name TOPIC --add-config retention.ms=-1`; then run the same command again"},
-	{kafka.ErrLost, Corrupt, "nothing was added. To append everything that Kafka has now, use a new {source NAME}"},
-	{kafka.ErrRemoved, Corrupt, "nothing was added after them. If they are lost, {allow-incomplete} goes on without them, too. Ingest more often, or let Kafka keep records for longer (retention.ms)"},
-	{kafka.ErrTakenOver, Conflict, "no data is lost, and the other run continues"},
-
-	{erase.ErrTagged, Usage, "nothing was erased. Delete the tags with `compact tag TOPIC NAME --delete`; then run the same command again"},
-	{erase.ErrHeld, Retryable, "the keys are gone from the current version. The output lists the remaining copies, and the command that erases each"},
-
-	{restore.ErrUnknownState, NotFound, "nothing was changed. `reader versions TOPIC` lists the versions that are kept; `compact tag` keeps one for good"},
-
-	// It is a publish.ErrOtherTable, too.
-	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact repair TOPIC`, which gives it the rows of this store"},
-	{publish.ErrInconsistent, Retryable, "the table was not changed, because it would show half of a transaction. Let `compact sync` catch up; then run the same command again"},
-	{publish.ErrDamaged, Corrupt, "no message is lost: `compact repair TOPIC --verify` writes the table again from its topic"},
-	{publish.ErrOtherTable, Conflict, "nothing was changed. Publish to another folder, or delete this one if nobody needs the table"},
-	{publish.ErrUsedFolder, Conflict, "nothing was changed. Give the table a folder of its own, as in {to FOLDER/TOPIC}"},
-	{publish.ErrKept, Conflict, "the table is up to date, and only what its owner keeps is left. Drop the tag or branch, or change the property, with an engine; then run the same command again"},
-	{delta.ErrOvertaken, Conflict, "no data is lost, and the table is complete. Run the same command again"},
-	{delta.ErrConflict, Conflict, "no data is lost, and the table is complete: others changed it each time. Run the same command again"},
-	{delta.ErrUnsupported, Failed, "the table was not changed. Undo the change that the other program made; or delete the folder, and publish the topic again; or publish to another folder with {to}"},
-
-	{segments.ErrCorrupt, Corrupt, hintRestore},
-	{segments.ErrPosition, Usage, ""},
-	{segments.ErrTxnID, Usage, ""},
-
-	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 0.1.0, then run `compact upgrade --all`; see docs/reference/upgrading.md"},
-	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` removes what is left of the topic"},
-	{manifest.ErrDamaged, Corrupt, "what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back"},
-	{manifest.ErrMissing, Corrupt, hintRestore},
-	{manifest.ErrTopicNotFound, NotFound, "`compact topics` lists the topics; `compact sync` or `compact create TOPIC` creates one"},
-	{manifest.ErrVersionNotFound, NotFound, "`reader versions TOPIC` lists the versions that can be read"},
-	{manifest.ErrTagNotFound, NotFound, "`compact tag TOPIC NAME` makes a tag"},
-	{manifest.ErrGroupNotFound, NotFound, "`reader groups TOPIC` lists the groups of a topic"},
-	{manifest.ErrTopicExists, Conflict, "nothing was changed. `compact set TOPIC name=value` changes the settings of a topic"},
-	{manifest.ErrTagExists, Conflict, "nothing was changed. --move moves the tag to another version"},
-	{manifest.ErrConflict, Conflict, "no data is lost: other writers changed the topic each time. Run the same command again"},
-	{manifest.ErrFenced, Conflict, "no data is lost: the run took longer than `compact gc` waits for it. Run the same command again"},
-	{manifest.ErrTakenOver, Conflict, ""},
-	{manifest.ErrUnknown, Retryable, "no data is lost, but it is not known whether this run was committed. Run the same command again; nothing is added twice"},
-	{manifest.ErrTopicName, Usage, ""},
-	{manifest.ErrSetting, Usage, ""},
-	{manifest.ErrUnsupported, Failed, "nothing was changed. Update this program"},
-
-	// It is an objstore.ErrInvalid, too.
-	{doctor.ErrUnfit, Failed, "nothing was committed. Use another store: a folder, AWS S3, or one that passes `compact doctor URL`; see docs/stores.md"},
-	{objstore.ErrDenied, Usage, "anything already stored is kept. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, or the variable of the alias for minio://, such as MC_HOST_local"},
-	{objstore.ErrInvalid, Usage, "anything already stored is kept. Check the address of the store. Ledgerfold does not create buckets; use `mc mb` or `aws s3 mb` for that"},
-	// Other packages handle objects that may be missing. So this one should exist.
-	{objstore.ErrNotFound, Corrupt, hintRestore},
-	{objstore.ErrFull, Failed, hintFull},
-	{syscall.ENOSPC, Failed, hintFull},
-	{syscall.EDQUOT, Failed, hintFull},
-	{syscall.EROFS, Failed, hintFull},
-	{fs.ErrPermission, Failed, "anything already stored is kept. Check the owner and the permissions of the file or folder"},
-
-	{objstore.ErrNoStore, Retryable, "no data is lost. A web page, a login or a proxy answers at this address; check the endpoint and its port"},
-	{retry.ErrUnreachable, Retryable, hintRetry + ". If it keeps failing, check the endpoint and that the server is running"},
-	{context.DeadlineExceeded, Retryable, hintRetry},
-}
-
 // outcomeOf returns the exit code and the hint for an error.
 func outcomeOf(err error) (Code, string) {
 	if failures := (*Failures)(nil); errors.As(err, &failures) {
 		return failures.code(), ""
 	}
 	if usage := (*UsageError)(nil); errors.As(err, &usage) {
-		return Usage, usage.hint
+		return Usage, commandline.FillHint(usage.hint, err)
 	}
-	if usage := (*source.UsageError)(nil); errors.As(err, &usage) {
-		return Usage, usage.Hint.Spell(option.StyleOf(err))
+	outcome := exit.Of(err)
+	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok && !outcome.IsRootCause {
+		outcome = exit.Outcome{Class: exit.Corrupt, Hint: hintForMemory(err, memory)}
 	}
-	if absent := (missing{}); errors.As(err, &absent) || errors.Is(err, source.ErrMissing) {
-		return NotFound, ""
+	if outcome.Hint == nil {
+		return Code(outcome.Class), ""
 	}
-	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
-		hint := hintMemory
-		switch {
-		case errors.Is(err, ingest.ErrBadRecord):
-			hint += hintLargeRecord
-		case memory.What == limits.StoredValue:
-			hint += hintLargeRow
-		}
-		return Corrupt, hint.Spell(option.StyleOf(err))
+	return Code(outcome.Class), commandline.FillHint(outcome.Hint.Spell(option.StyleOf(err)), err)
+}
+
+func hintForMemory(err error, memory limits.NeedsMemory) option.Text {
+	switch {
+	case errors.Is(err, record.ErrBadRecord):
+		return hintMemory + hintLargeRecord
+	case memory.What == limits.StoredValue:
+		return hintMemory + hintLargeRow
 	}
-	for _, o := range outcomes {
-		if errors.Is(err, o.err) {
-			return o.code, o.hint.Spell(option.StyleOf(err))
-		}
-	}
-	return Failed, ""
+	return hintMemory
 }
 
 // CodeOf returns the exit code for an error.
@@ -304,6 +149,10 @@ type missing struct{ error }
 
 func (m missing) Unwrap() error { return m.error }
 
+func (missing) Is(target error) bool {
+	return exit.Outcome{Class: exit.NotFound, IsRootCause: true}.Answer(target)
+}
+
 // Failures collects the errors of a command that continues after a failure.
 type Failures struct{ errs []error }
 
@@ -311,6 +160,13 @@ type Failures struct{ errs []error }
 func (f *Failures) Add(err error) {
 	if err != nil {
 		f.errs = append(f.errs, err)
+	}
+}
+
+// AddOnce is Add, unless that would print the same message again.
+func (f *Failures) AddOnce(err error) {
+	if err != nil && !slices.ContainsFunc(f.errs, func(known error) bool { return known.Error() == err.Error() }) {
+		f.Add(err)
 	}
 }
 

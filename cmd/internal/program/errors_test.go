@@ -1,28 +1,82 @@
 package program
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/ops/history"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
+	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/doctor"
+	"github.com/ledgerfold/ledgerfold/objstore/retry"
+	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/readerlib/fetch"
+	"github.com/ledgerfold/ledgerfold/restore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Each error of the table outcomes has its code, even if an earlier one is similar. If an error
-// wraps several of them, the right one decides.
+// Scripts depend on these codes. If an error wraps several others, the right one decides.
 func TestEveryErrorHasItsCode(t *testing.T) {
 	check := func(err error, want Code) {
 		if got := CodeOf(fmt.Errorf("topic %q: %w", "orders", err)); got != want {
 			t.Errorf("%v: got %d, want %d", err, got, want)
 		}
 	}
-	for _, o := range outcomes {
-		check(o.err, o.code)
+	for code, errs := range map[Code][]error{
+		Retryable: {
+			manifest.ErrBehind, readerlib.ErrSnapshotExpired, ingest.ErrDoubles, compactor.ErrNotDone, failure.ErrUnreachable,
+			failure.ErrBlocked, kafka.ErrUnreachable, kafka.ErrRegistry, erase.ErrHeld, publish.ErrInconsistent, manifest.ErrUnknown,
+			objstore.ErrNoStore, retry.ErrUnreachable, context.DeadlineExceeded,
+		},
+		Usage: {
+			readerlib.ErrBadRange, fetch.ErrTooLarge, syncfile.ErrFile, history.ErrRefused, ErrSyncFileExists, jobs.ErrDoubtKind,
+			ingest.ErrFormat, reading.ErrContradicts, compactor.ErrNoTask, backfill.ErrNeedsMemory, failure.ErrDenied, kafka.ErrSettings,
+			kafka.ErrDenied, kafka.ErrExpired, erase.ErrTagged, segments.ErrPosition, segments.ErrTxnID, manifest.ErrTopicName,
+			manifest.ErrSetting, objstore.ErrDenied, objstore.ErrInvalid,
+		},
+		NotFound: {
+			readerlib.ErrTrimmed, readerlib.ErrStaleCursor, audit.ErrNoTable, compactor.ErrNoPlan, compactor.ErrCannotRebuild,
+			kafka.ErrNoTopic, restore.ErrUnknownState, manifest.ErrTopicNotFound, manifest.ErrVersionNotFound, manifest.ErrTagNotFound,
+			manifest.ErrGroupNotFound,
+		},
+		Conflict: {
+			source.ErrChanged, backfill.ErrVoid, compactor.ErrVoid, kafka.ErrNotEmpty, kafka.ErrTakenOver, publish.ErrOtherTable,
+			publish.ErrUsedFolder, publish.ErrKept, delta.ErrOvertaken, delta.ErrConflict, manifest.ErrTopicExists, manifest.ErrTagExists,
+			manifest.ErrConflict, manifest.ErrFenced, manifest.ErrTakenOver,
+		},
+		Corrupt: {
+			source.ErrRebound, audit.ErrDifferent, resync.ErrRefused, ingest.ErrDeletes, ingest.ErrRejected, source.ErrKeyChanged,
+			ingest.ErrBadRecord, ingest.ErrBadInput, compactor.ErrQuarantined, failure.ErrLost, kafka.ErrLost, kafka.ErrRemoved,
+			publish.ErrDamaged, segments.ErrCorrupt, manifest.ErrNoVersions, manifest.ErrDamaged, manifest.ErrMissing,
+			objstore.ErrNotFound,
+		},
+		Failed: {
+			failure.ErrProtocol, publish.ErrOtherHistory, delta.ErrUnsupported, manifest.ErrUpgrade, manifest.ErrUnsupported,
+			doctor.ErrUnfit, objstore.ErrFull, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, fs.ErrPermission,
+		},
+	} {
+		for _, err := range errs {
+			check(err, code)
+		}
 	}
 	check(errors.New("anything"), Failed)
 	check(Usagef("%w", manifest.ErrMissing), Usage)

@@ -80,12 +80,18 @@ func withVariable(flag cli.Flag) cli.Flag {
 
 // allFlags returns the flags of c and those of all commands, with their variables.
 func (c *Command) allFlags() []cli.Flag {
-	flags := slices.Concat(c.Flags, CommonFlags())
+	isSync := func(f cli.Flag) bool { return namesOf(f)[0] == "sync" }
+	common, readsSyncFile := CommonFlags(), slices.ContainsFunc(c.Flags, isSync)
+	if readsSyncFile {
+		common = slices.DeleteFunc(common, isSync)
+	}
+	flags := slices.Concat(c.Flags, common)
 	for i, flag := range flags {
 		if f, ok := flag.(*cli.BoolFlag); ok {
 			f.DisableDefaultText = true
 		}
-		if !slices.Contains(c.Explicit, namesOf(flag)[0]) {
+		onlyFindsStore := isSync(flag) && !readsSyncFile // LEDGERFOLD_SYNC must not give such commands another store
+		if !slices.Contains(c.Explicit, namesOf(flag)[0]) && !onlyFindsStore {
 			flags[i] = withVariable(flag)
 		}
 	}

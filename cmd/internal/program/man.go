@@ -24,7 +24,7 @@ func (p *Program) manCommand() Command {
 			for _, c := range app.Commands {
 				c.UsageText = strings.TrimSpace(p.Name+" "+c.Name+" "+c.ArgsUsage) + "\n\n" + c.Description
 				c.Flags = slices.DeleteFunc(c.Flags, func(f cli.Flag) bool {
-					return slices.ContainsFunc(app.Flags, func(common cli.Flag) bool { return common.Names()[0] == f.Names()[0] })
+					return slices.ContainsFunc(app.Flags, func(common cli.Flag) bool { return common.Names()[0] == f.Names()[0] && usageOf(common) == usageOf(f) })
 				})
 			}
 			page, err := app.ToManWithSection(1)
@@ -35,3 +35,5 @@ func (p *Program) manCommand() Command {
 		},
 	}
 }
+
+func usageOf(f cli.Flag) string { return f.(cli.DocGenerationFlag).GetUsage() }

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
@@ -100,6 +101,7 @@ func (p *Program) Run(ctx context.Context, words []string, streams Streams) Code
 	if code == Done {
 		return Done
 	}
+	err = s.withCommands(err)
 	if _, yes := interrupted(ctx); yes {
 		err = fmt.Errorf("stopped by a signal; what was committed before stays: %w", err)
 	}
@@ -357,6 +359,7 @@ func CommonFlags() []cli.Flag {
 	const category = "Global options"
 	return []cli.Flag{
 		&cli.StringFlag{Name: "store", Category: category, Usage: "where topics and tables are stored: a folder, s3://bucket/prefix or minio://ALIAS/bucket/prefix"},
+		&cli.StringFlag{Name: "sync", Category: category, Usage: "sync file that names the store (default: ./" + commandline.DefaultFile + ")"},
 		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "output format: table, json, or one that the command describes (default: table on a terminal, otherwise json)"},
 		&cli.StringFlag{Name: "now", Category: testOptions, Usage: "use this as the current time"},
 		&cli.StringFlag{Name: "log-level", Category: category, Usage: "debug, info, warn or error (default: warn)"},

@@ -3,6 +3,8 @@ package program
 import (
 	"fmt"
 	"io"
+	"math"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +28,8 @@ type Bar struct {
 	console *console
 	name    string
 	total   int64
-	format  func(int64) string
+	unit    Unit
+	began   time.Time
 
 	// Protected by the mutex of console.
 	done  int64
@@ -39,11 +42,7 @@ func (s *Session) NewBar(name string, total int64, unit Unit) *Bar {
 	if !s.Progress {
 		return nil
 	}
-	format := humanize.Comma
-	if unit == Bytes {
-		format = func(n int64) string { return humanize.IBytes(uint64(n)) }
-	}
-	return &Bar{console: s.console, name: output.Escape(name), total: total, format: format}
+	return &Bar{console: s.console, name: output.Escape(name), total: total, unit: unit, began: time.Now()}
 }
 
 // Add counts n more. It can be called from several goroutines.
@@ -58,15 +57,38 @@ func (b *Bar) Add(n int64) {
 		return
 	}
 	b.shown = time.Now()
-	text := b.name + "  " + b.format(b.done)
-	if b.total > 0 {
-		text += " of " + b.format(b.total)
-	}
+	text := b.text(b.shown.Sub(b.began))
 	if n := b.console.columns(); n > 0 {
 		text = trim.Trim(text, n-1) // a bar of two lines could not be cleared
 	}
 	fmt.Fprint(b.console.w, clearLine+text)
 	b.console.hasBar = true
+}
+
+// text says how far the work is after some time. A rate needs a second to mean anything.
+func (b *Bar) text(elapsed time.Duration) string {
+	var parts []string
+	hasRate := elapsed >= time.Second && b.done > 0
+	perSecond := float64(b.done) / elapsed.Seconds()
+	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
+	switch {
+	case b.unit == Steps && b.total > 0:
+		parts = append(parts, fmt.Sprintf("%d%%", min(100, 100*b.done/b.total)))
+	case b.unit == Steps:
+		parts = append(parts, humanize.Comma(b.done))
+	case b.total > 0:
+		parts = append(parts, size(b.done)+" of "+size(b.total))
+	case b.done > 0:
+		parts = append(parts, size(b.done))
+	}
+	if hasRate && b.unit == Bytes {
+		parts = append(parts, size(int64(perSecond))+"/s")
+	}
+	if hasRate && b.total > b.done {
+		left := time.Duration(math.Ceil(float64(b.total-b.done)/perSecond)) * time.Second
+		parts = append(parts, left.String()+" left")
+	}
+	return strings.TrimSpace(b.name + "  " + strings.Join(parts, ", "))
 }
 
 // Close removes the bar from the terminal.

@@ -99,7 +99,7 @@ func TestABarShowsNamesEscaped(t *testing.T) {
 	bar.Add(1)
 	fmt.Fprint(s.console, "a log line\n")
 	bar.Close()
-	if got, want := b.String(), clearLine+`run \x1b]0;owned\a  1 of 7`+clearLine+"a log line\n"; got != want {
+	if got, want := b.String(), clearLine+`run \x1b]0;owned\a  14%`+clearLine+"a log line\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -40,9 +42,11 @@ type Session struct {
 	// Progress is true if Err is a terminal, and shows progress bars.
 	Progress bool
 
-	console *console
-	typed   []string  // names of the flags on the command line
-	now     time.Time // of --now, or zero
+	console     *console
+	hasReadSync bool      // for its store
+	topic       string    // the one that the arguments name, or ""
+	typed       []string  // names of the flags on the command line
+	now         time.Time // of --now, or zero
 }
 
 // Now is the time of --now, or of the clock. Retention, lag and versions use it.
@@ -88,6 +92,9 @@ func (s *Session) Ask(ctx context.Context, question string) string {
 // begin reads the flags that all commands have.
 func (s *Session) begin(cc *cli.Context, c *Command) error {
 	s.Program, s.Args, s.Flags = cc.App.Name, cc.Args().Slice(), cc
+	if takesTopic := strings.HasPrefix(strings.TrimPrefix(c.Args, "["), "TOPIC"); takesTopic && len(s.Args) == 1 && !names.IsPattern(s.Args[0]) {
+		s.topic = s.Args[0]
+	}
 	for _, name := range cc.LocalFlagNames() {
 		// An unset variable of a script must not turn --tag "$TAG" into the newest version.
 		if cc.String(name) == "" && name != "key-prefix" && name != "key" { // every key has the empty prefix
@@ -126,6 +133,33 @@ func (s *Session) begin(cc *cli.Context, c *Command) error {
 		}
 	}
 	return s.checkExplicit(c)
+}
+
+// Commands says how the commands that this one advises find the same store.
+func (s *Session) Commands() commandline.Sync {
+	var c commandline.Sync
+	if s.IsTyped("store") {
+		c.Store = Address(s.Flags.String("store"))
+	}
+	if s.IsTyped("sync") {
+		c.File, c.FileHasStore = s.Flags.String("sync"), true
+	}
+	return c
+}
+
+// withCommands completes the commands in the messages and hints of a failure.
+func (s *Session) withCommands(err error) error {
+	if s.Flags == nil {
+		return err
+	}
+	failures, areSeveral := errors.AsType[*Failures](err)
+	if !areSeveral {
+		return s.Commands().Complete(err, s.topic)
+	}
+	for i, one := range failures.errs {
+		failures.errs[i] = s.Commands().Complete(one, s.topic)
+	}
+	return err
 }
 
 // IsTyped reports whether the command line itself has a flag.

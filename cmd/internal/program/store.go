@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/checked"
+	"github.com/ledgerfold/ledgerfold/internal/store/checked"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/open"

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -72,7 +73,7 @@ func Find(ctx context.Context, j *jobs.Runner, t *manifest.Topic) ([]Table, erro
 }
 
 // FindWith is Find, but does not read the logs of tables whose schemas are known.
-func FindWith(ctx context.Context, j *jobs.Runner, t *manifest.Topic, known jobs.DeltaSchemas) ([]Table, error) {
+func FindWith(ctx context.Context, j *jobs.Runner, t *manifest.Topic, known health.DeltaSchemas) ([]Table, error) {
 	places, err := jobs.TablePlaces(ctx, t)
 	if err != nil {
 		return nil, err
@@ -89,7 +90,7 @@ func FindWith(ctx context.Context, j *jobs.Runner, t *manifest.Topic, known jobs
 // remoteTimeout limits the wait for a table outside the topic's store.
 const remoteTimeout = 5 * time.Second
 
-func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ Table, exists bool) {
+func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known health.DeltaSchemas) (_ Table, exists bool) {
 	if p.Catalog != "" { // only the catalog knows which metadata file is current
 		return Table{Format: formats[p.Kind], Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
 	}
@@ -115,7 +116,7 @@ func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.
 	return table, true
 }
 
-func metadataAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ metadata, err error) {
+func metadataAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known health.DeltaSchemas) (_ metadata, err error) {
 	folder := objstore.Below(t.Objects(), manifest.TableFolder(p.Kind, t.Name()))
 	if p.Address != "" {
 		var cancel func()

@@ -18,13 +18,13 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
+	"github.com/ledgerfold/ledgerfold/internal/store/storeurl"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
-	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 )
 
 // Request says what to draft. Relative paths begin in the current folder, where the file belongs.

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/wrap"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"

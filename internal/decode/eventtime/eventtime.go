@@ -1,5 +1,9 @@
 // Package eventtime reads times as files spell them. It reads what has one meaning, and for the
 // rest its error names the format that decides. A time without a zone is in UTC.
+//
+// Where to find it:
+//
+//   - The unit of numeric event times: unit.go; internal/append/reading/timeunit.go.
 package eventtime
 
 import (

@@ -5,12 +5,11 @@ import (
 	"cmp"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
+	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -130,7 +129,7 @@ func (d *batchDecoder) fromColumns(chunk rows.ColumnChunk) *Batch {
 	first := segments.Message{Key: keyAt(keys, 0), Value: values.Value(0)}
 	last := segments.Message{Key: keyAt(keys, values.Rows-1), Value: values.Value(values.Rows - 1)}
 	b.LastDigest = new(record.Digester).DigestOfRow(last.Key, last.Value, last.EventTime)
-	b.Rows = segments.NewShreddedBatch(opaque.Wrap(values), keys, first.Clone(), last.Clone())
+	b.Rows = segments.NewShreddedBatch(values, keys, first.Clone(), last.Clone())
 	if longest > columns.MaxValueBytes || b.Rows.Bytes() > d.MostBytes {
 		b.Release()
 		return nil

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -3,7 +3,7 @@ package mapping
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
 
 // Decimals is what CSV files have shown about how they write numbers. Topics store it.

@@ -9,8 +9,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
 )
 
 // sorted returns the paths of a key in the order of canonical JSON.

@@ -1,5 +1,10 @@
 // Package mapping makes messages of rows. Rules say where a row has its key, its value and its event time. Reader
 // applies them to the chunks of a file side by side, and returns the results in order.
+//
+// Where to find it:
+//
+//   - What earlier records have shown, and later ones depend on: facts.go, internal/source/tableguard.go, internal/source/schemaguard.go.
+//   - The key of a JSON line or of a row: key.go; its spelling in internal/value/keyspell/spelling.go.
 package mapping
 
 import (
@@ -11,8 +16,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 )
 
 // Markers says what the inputs of a topic have shown about the columns of Rules.DeleteWhen. A column is true once an input

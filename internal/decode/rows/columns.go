@@ -1,6 +1,6 @@
 package rows
 
-import "github.com/ledgerfold/ledgerfold/internal/shred"
+import "github.com/ledgerfold/ledgerfold/internal/value/shred"
 
 // Batching says that the chunks of a file may become batches, each of which is one record batch of a segment. The zero value
 // says that they do not.

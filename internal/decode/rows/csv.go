@@ -7,12 +7,12 @@ import (
 	"slices"
 	"unicode"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // CSV says how a table of text is read. What is zero is found in the file.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // dialect is how a file writes its cells. It is RFC 4180, but a quote has a meaning only at the beginning of a cell.

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // separators finds the delimiters and line ends outside of quotes, 64 bytes at a time. A byte lies inside if an odd number of quotes

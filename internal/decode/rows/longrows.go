@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // A long row is read in pieces until a rowScanner finds its end, so that its memory has just its size. One that is too long for the

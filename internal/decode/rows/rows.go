@@ -9,12 +9,17 @@
 //
 // A row is a JSON object, because that is how it is stored, with the places of its members. Formats that
 // are no JSON note these places while they write the object. So nobody parses it to find the key.
+//
+// Where to find it:
+//
+//   - How rows are decoded on several cores: rows.go, internal/decode/mapping/reader.go.
+//   - The header and the delimiter of a CSV file: findHeader in csvheader.go.
 package rows
 
 import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // File is an input of rows. It is for one goroutine.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // all returns each row as a text, and then the error of the file. It cuts off all chunks first, and decodes the last one first.

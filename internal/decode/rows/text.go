@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-
 	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // Text is an input in UTF-8.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -8,10 +8,9 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
-
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -35,13 +34,13 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 		export.IsCompressed = l.IsCompressed
 		return export, err
 	}
-	l.Backlog = lag.None
+	l.Lag = source.NoLag
 	l.State = in.digest(len(in.Files)) + " " + strings.Join(reading.WayOf(j.Format).Digests(), " ")
 	if isImported(l.State) {
 		return l, nil
 	}
 	l.Listing = in
-	l.Backlog, l.HasWork, err = j.filesBeyond(ctx, m, in)
+	l.Lag, l.HasWork, err = j.filesBeyond(ctx, m, in)
 	l.HasWork = l.HasWork || j.ResetReading || !countsLines(j.Format)
 	return l, err
 }
@@ -64,19 +63,19 @@ func (j *job) exportBacklog(ctx context.Context, m *manifest.Manifest, in Found)
 		}
 		l.State = p.identity.Files + " " + strings.Join(p.identity.Details, " ")
 	}
-	l.Backlog, l.HasWork = backlogOf(left), len(left) > 0 || p.usesSuccess || p.needsKeys
+	l.Lag, l.HasWork = backlogOf(left), len(left) > 0 || p.usesSuccess || p.needsKeys
 	return l, nil
 }
 
 // filesBeyond returns the files that a version does not have to their ends. Nil has none. An import has work if there are
 // any, and also if a partly read file is gone.
-func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (_ lag.Backlog, hasWork bool, _ error) {
+func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (_ source.Lag, hasWork bool, _ error) {
 	if m == nil {
 		return backlogOf(in.Files), len(in.Files) > 0, nil
 	}
 	inv, err := takeInventory(setName(j.Source), versionSources{ctx, m}, in)
 	if err != nil {
-		return lag.Backlog{}, false, err
+		return source.Lag{}, false, err
 	}
 	var left []*File
 	for i, f := range in.Files {
@@ -88,8 +87,8 @@ func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (
 	return backlogOf(left), len(left) > 0 || len(inv.partlyReadAndGone(in.Files, probe)) > 0, nil
 }
 
-func backlogOf(files []*File) lag.Backlog {
-	left := lag.None
+func backlogOf(files []*File) source.Lag {
+	left := source.NoLag
 	for _, f := range files {
 		left.Files++
 		left.Bytes += f.Size

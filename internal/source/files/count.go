@@ -8,8 +8,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/source/files/recount"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // checkCount tells source.Env.Miscounted if some files, which were read whole, have more records than an import has accounted for.

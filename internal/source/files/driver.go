@@ -3,6 +3,18 @@
 //
 // Each job begins with a listing (find.go), which is in the order of the import (order.go). For files with changes, plan.go
 // decides what the listing means for the topic, and execute.go carries that out. For snapshots, exports.go and snapshot.go do the same.
+//
+// Where to find it:
+//
+//   - Whether a local file is still being written: writing.go.
+//   - What a topic stores about several files with one --source: setName in stored.go; when it is stored progress.go.
+//   - Two imports of files that overlap: overlap.go, races.go.
+//   - Tracking many files cheaply: the high-water mark and removed files: summary.go, sweep.go; manifest/sources.go.
+//   - Whether two paths are the same file: identity.go; after a move moves.go.
+//   - The order of files, and late ones: order.go, late.go; with several writers writers.go; if names imply no order unknown.go.
+//   - Selecting an export, and checking that it is complete: exports.go; where it ends exportbounds.go.
+//   - A new AWS DMS full load, and the files that it leaves: reload.go, applyreload.go, leftovers.go.
+//   - Several tables in one folder: tables.go, othertable.go, misfit.go; cmd/internal/scaffold/tables.go.
 package files
 
 import (
@@ -12,7 +24,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -99,6 +110,8 @@ type target struct {
 	*source.Import
 	log *Log
 
+	newest heading // of the last new file that continues the topic; see lostcolumns.go
+
 	width       int            // the most columns that a file without a header has had; see width.go
 	leastWidths map[string]int // that files must have, by their IDs
 }
@@ -170,13 +183,13 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 	}
 	err = done(err)
 	if (err != nil || t.Result.Waits) && t.From != "" {
-		t.Result.Lag = t.LeftAfter(working, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
+		t.Result.Lag = t.LeftAfter(working, func(ctx context.Context, m *manifest.Manifest) (source.Lag, error) {
 			if !t.Snapshot {
 				left, _, err := t.job().filesBeyond(ctx, m, in)
 				return left, err
 			}
 			left, err := t.job().exportBacklog(ctx, m, in)
-			return left.Backlog, err
+			return left.Lag, err
 		})
 	}
 	return err

@@ -12,13 +12,12 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // addFiles plans the import of a listing, and executes that plan. Reading ends with ctx, and the commits with working.
@@ -184,6 +183,11 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		}
 		batch, size = nil, 0
 	}
+	if e.whole == nil {
+		if err := e.noteLostColumns(working, false); err != nil {
+			return err
+		}
+	}
 	for i := 1; i < len(results); i++ {
 		if results[i].Messages > 0 && results[i-1].Messages > 0 && lacksZeros(results[i-1].File, results[i].File) {
 			e.warnAbout(files[i], "a file was added after one with a higher number, and replaces its rows; write numbers with zeros, as in 09", "after", results[i-1].File)
@@ -332,7 +336,8 @@ func (t *target) explain(s *step, err error) error {
 			"To replace its rows, %s", err, s.file.Name, doubt.ReloadAdvice(t.Topic.Name()))
 	}
 	return option.Errorf("%w\nif %s was overwritten with corrections, run %w. If each export replaces the last one, add {snapshot true} "+
-		"and run `compact sync FILE --resync TOPIC`. If all its rows are new, rename it: a renamed file is imported from its first row", err, s.file.Name, commandline.Resync(t.Topic.Name()))
+		"and run %w. If all its rows are new, rename it: a renamed file is imported from its first row", err, s.file.Name, commandline.Resync(t.Topic.Name()),
+		commandline.Run("compact sync FILE --resync TOPIC", t.Topic.Name()))
 }
 
 // withLeftOver adds what a run did with the files around that of an error, and how to go on.

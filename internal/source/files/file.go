@@ -13,15 +13,13 @@ import (
 	"strings"
 	"time"
 
-	records "github.com/ledgerfold/ledgerfold/internal/record"
-
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	records "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/objstore"
-
-	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // File is a file of this machine, an object of a bucket, or a stream.

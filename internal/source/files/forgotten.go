@@ -3,8 +3,8 @@ package files
 import (
 	"errors"
 
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

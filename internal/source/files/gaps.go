@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )

@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 
@@ -10,9 +9,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 )
 
 // A new file must continue the one before it: they share a column, and it keeps the column that marks deletes. The rule needs no stored
@@ -20,10 +18,12 @@ import (
 
 // heading has the columns of the first rows of a file, or those of a topic.
 type heading struct {
-	name     string   // for messages
-	columns  []string // without the key, the markers and the columns from folder names
-	markers  []string // the columns of delete-when that it has
-	isSparse bool     // its rows may leave columns out, as in JSON
+	name      string   // for messages
+	columns   []string // without the key, the markers and the columns from folder names
+	markers   []string // the columns of delete-when that it has
+	isSparse  bool     // its rows may leave columns out, as in JSON
+	isWhole   bool     // it is of all rows
+	constants []format.Constant
 }
 
 // ofTopic is the name of the heading of a topic.
@@ -79,25 +79,12 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 		if !f.isFullLoad() {
 			doubt := last.misfit(next)
 			t.raise(doubt)
-			if doubt.Kind == "" && t.Env.ResyncOf == nil {
-				t.warnOfRename(last, next)
+			if doubt.Kind == "" {
+				t.newest = next
 			}
 		}
 		last, earlier = next, nil
 	}
-}
-
-// warnOfRename warns if a file has a column in place of another. That is no doubt, because the table has what the files have.
-func (t *target) warnOfRename(last, next heading) {
-	lacking := func(of, in heading) []string {
-		return slices.DeleteFunc(slices.Clone(of.columns), func(name string) bool { return hasColumn(in.columns, name) })
-	}
-	gone, added := lacking(last, next), lacking(next, last)
-	if len(gone) == 0 || len(added) == 0 || last.isSparse || next.isSparse || last.name == ofTopic { // a topic also has the columns of long ago
-		return
-	}
-	reason := fmt.Sprintf("%s has %s, but not %s, which is null in its rows", next.name, added[0], gone[0])
-	t.Warn("a column seems to be renamed, and the table will have both names; check your queries", "reason", reason)
 }
 
 // filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,
@@ -125,7 +112,7 @@ func (p fileProbe) lastHeading(files []*File, fallback heading) heading {
 func (t *target) headingOf(name string, members []string, constants []format.Constant) heading {
 	keys, _ := mapping.ParseKey(t.Format.Key) // the import reports these errors
 	conditions, _ := mapping.ParseConditions(t.Format.DeleteWhen)
-	h := heading{name: name}
+	h := heading{name: name, constants: constants}
 	for _, member := range members {
 		isKey := func(key mapping.Path) bool { return hasColumn(key[:min(1, len(key))], member) }
 		isConstant := func(c format.Constant) bool { return colname.Same(c.Name, member) }
@@ -161,6 +148,7 @@ func (p fileProbe) columns(f *File) (heading, error) {
 	var sample source.Sample
 	err = sample.Read(&source.Job{Options: source.Options{Rejects: "none"}}, sampled, records.Next)
 	h := p.target.headingOf(f.Name, sample.Columns(), settings.Format.Constants)
+	h.isWhole = !sample.IsPartial
 	h.isSparse = settings.Format.Name == "" || settings.Format.Name == format.NDJSON
 	return h, unlessOfInput(err)
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/cursor"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -155,7 +155,7 @@ func (p *planner) planReload() error {
 	}
 	if other != "" {
 		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s; with all of its files in one source, run "+
-			"`compact repair %s --missing delete`, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, shell.Quote(p.topic))
+			"%w, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, commandline.Run("compact repair TOPIC --missing delete", p.topic))
 		return nil
 	}
 	p.addReload(r)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -55,8 +55,11 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	}
 	t.raise(p.doubt)
 	t.doubtMisfits(ctx, nil, p.files[:1])
-	_, err = t.applySnapshot(ctx, working, p.files, settings, in.isSet)
-	return err
+	if _, err := t.applySnapshot(ctx, working, p.files, settings, in.isSet); err != nil {
+		return err
+	}
+	t.newest.isWhole = t.newest.isWhole && len(p.files) == 1
+	return t.noteLostColumns(working, true)
 }
 
 // snapshotSettings returns what all snapshots of an import have in common. Reading ends with ctx.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/internal/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/util/hidden"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,7 +18,7 @@ func (s merged) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	if err != nil {
 		return b, err
 	}
-	b.Backlog, err = recordsBeyond(ctx, m, job.Source, ends)
+	b.Lag, err = recordsBeyond(ctx, m, job.Source, ends)
 	b.HasWork = m == nil || job.ResetReading || !s.client.IsMerged(ctx, m, job.Source, ends)
 	return b, err
 }
@@ -44,7 +43,7 @@ func (s merged) importThrough(ctx context.Context, to *source.Import, ends map[i
 	}
 	result, err := s.client.Merge(ctx, to.Topic, settings, kafka.MergeSettings{BufferBytes: to.Env.MergeBytes, Stop: to.Env.Stop})
 	to.Add(&result)
-	to.Result.Lag = to.LeftAfter(ctx, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
+	to.Result.Lag = to.LeftAfter(ctx, func(ctx context.Context, m *manifest.Manifest) (source.Lag, error) {
 		return recordsBeyond(ctx, m, to.Source, ends)
 	})
 	return adviseResync(err, to)
@@ -59,7 +58,7 @@ func (s merged) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 }
 
 // recordsBeyond returns what merged partitions have below their ends that a version lacks. Nil lacks all.
-func recordsBeyond(ctx context.Context, m *manifest.Manifest, name string, ends map[int32]kafka.End) (left lag.Backlog, err error) {
+func recordsBeyond(ctx context.Context, m *manifest.Manifest, name string, ends map[int32]kafka.End) (left source.Lag, err error) {
 	var s manifest.Merged
 	if m != nil {
 		s, _, err = m.MergedSource(ctx, name)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -79,10 +78,10 @@ func (s partition) importThrough(ctx context.Context, to *source.Import, end kaf
 		err = done(err)
 		to.Add(&result)
 	}
-	to.Result.Lag = lag.Backlog{IsKnown: true, Records: end.Log - end.Stable}
+	to.Result.Lag = source.Lag{IsKnown: true, Records: end.Log - end.Stable}
 	if err != nil {
 		known, knownErr := ingest.KnownLog(ctx, to.Topic, to.Source)
-		to.Result.Lag = lag.Backlog{IsKnown: knownErr == nil, Records: max(0, end.Log-known.Lines)}
+		to.Result.Lag = source.Lag{IsKnown: knownErr == nil, Records: max(0, end.Log-known.Lines)}
 	}
 	return adviseResync(err, to)
 }

@@ -2,11 +2,10 @@ package postgres
 
 import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -47,7 +46,7 @@ func (c *batchChunk) makeBatch(l *layout, fields []field, each segments.Message,
 		shredded.AddChecksum()
 	}
 	first.Key, last.Key = m.keys.Text(0), m.keys.Text(c.rows-1)
-	c.batch = segments.NewShreddedBatch(opaque.Wrap(shredded), &m.keys, first, last)
+	c.batch = segments.NewShreddedBatch(shredded, &m.keys, first, last)
 	c.batch.IsOfSnapshot = true
 }
 

@@ -7,17 +7,15 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
-
-	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
-	input "github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
-	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 )
 
 // partCopy adds the rows of one part. If none of them needs a decision, it collects them in chunks, of which other goroutines make
@@ -227,7 +225,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	for i := range b.Lines {
 		b.Lines[i] = c.line + 1 + int64(i)
 	}
-	valueBytes := opaque.Unwrap(chunk.batch.Shredded()).Bytes()
+	valueBytes := chunk.batch.Shredded().Bytes()
 	c.state.isOpen = true
 	isTaken, err := appender.TakeBatch(ctx, c.run, &b)
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

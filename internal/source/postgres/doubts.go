@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -101,3 +103,19 @@ func (r *importer) doubtSkippedChanges() {
 
 // showsEachChange reports whether a table has a row for each message of the topic, and not only its latest state.
 func showsEachChange(m *manifest.Manifest) bool { return m.IsEventTable() || m.HasHistory() }
+
+// noteLostColumns lists the columns that the topic has had, and that its table no longer has under their names.
+func (r *importer) noteLostColumns() {
+	if r.state.definition == nil || r.current.isRemembered || r.to.Env.ResyncOf != nil {
+		return
+	}
+	var lost []string
+	for _, c := range r.state.definition.Columns {
+		if !slices.Contains(r.definition.ColumnNames(), c.Name) && !slices.Contains(r.drop, c.Name) {
+			lost = append(lost, strconv.Quote(c.Name))
+		}
+	}
+	if len(lost) > 0 {
+		r.to.Doubts.Raise(manifest.DoubtLostColumn, "%s no longer has %s", r.definition.Name, strings.Join(lost, ", "))
+	}
+}

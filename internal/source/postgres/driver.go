@@ -33,6 +33,11 @@
 //	selectguard.go     refuses to store what a publication or drop has kept out
 //	deleted.go         finds a few deleted keys without a sort, by keydifference.go; candidates.go reads few stored columns
 //	spooledscans.go    reads rows only once; givenkey.go checks a key that no index guards
+//
+// Where to find it:
+//
+//   - The topic of a Postgres table that was renamed or dropped: former.go; internal/ops/pipeline/former.go.
+//   - A database that was restored from a backup: diverged.go, unproven.go.
 package postgres
 
 import (

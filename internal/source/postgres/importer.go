@@ -9,11 +9,11 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/primarykey"
-	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
+	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -108,6 +108,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) error {
 	}
 	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = r.storedLayout()
+	r.noteLostColumns()
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
 		return errOvertaken // the spool lacks changes that this cursor needs
 	}
@@ -292,7 +293,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
 	}
 	if r.plan.comparesAll && (r.state.hasLostValue || r.feed.method == bySelect) {
-		to.Settles = r.start.SettledBy(repairs.Report{Job: repairs.Comparison, KeptRows: r.state.keepsFirst})
+		to.Settles = r.start.SettledBy(jobreport.Report{Job: jobreport.Comparison, KeptRows: r.state.keepsFirst})
 	}
 	if r.marked.isComplete {
 		to.ConsistentAt = r.feed.window.end.String()

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // rowChunk is some rows of a scan.

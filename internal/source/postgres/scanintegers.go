@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // scanIntegers calls use with the text of each value of a column without nulls. It gets those of many pages in one row, because a row

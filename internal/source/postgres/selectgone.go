@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -42,7 +41,7 @@ func (goneTable) IsGone() bool { return true }
 
 func (g goneTable) Backlog(_ context.Context, _ *source.Job, m *manifest.Manifest, _ func(string) bool) (source.Backlog, error) {
 	lacksNote := m != nil && m.Postgres != nil && !slices.Contains(m.Postgres.Table.Notes, g.note)
-	return source.Backlog{Backlog: lag.Backlog{IsKnown: true, IsGone: true}, HasWork: lacksNote}, nil
+	return source.Backlog{Lag: source.Lag{IsKnown: true, IsGone: true}, HasWork: lacksNote}, nil
 }
 
 func (goneTable) DryRun(context.Context, *source.Job, *source.Import) error { return nil }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
 // checkExclusions returns an error if an import could store what the user has kept out of the topic so far. A resync says that it may.
@@ -13,7 +12,7 @@ func (t *selectedTable) checkExclusions(s *state, drop []string) error {
 	if s.cursor == nil || (t.feed.pass.IsResync && !t.feed.pass.IsAudit) {
 		return nil
 	}
-	resync := "`compact sync FILE --resync " + shell.Quote(t.Topic) + "`"
+	const resync = "`compact sync FILE --resync TOPIC`"
 	if s.definition == nil {
 		return source.Usagef("an earlier release has replicated the topic, and has not recorded which rows and columns the publication leaves out").
 			WithHint("run one cycle with replication first, or run %s to store all of them", resync)

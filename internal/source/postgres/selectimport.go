@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -59,6 +59,7 @@ func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) error {
 	r.selection, r.layout = r.planned.selection, r.storedLayout()
 	if !r.planned.isAhead && !r.planned.isOlder {
 		r.plan, r.mustSave = r.planned.plan, r.planned.mustCommit
+		r.noteLostColumns()
 	}
 	return nil
 }

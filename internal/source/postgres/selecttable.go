@@ -7,8 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -79,7 +78,7 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 		return b, err
 	}
 	p := t.plan(s)
-	b.Backlog = lag.Backlog{IsKnown: true, IsGone: b.IsGone, Retained: t.feed.retained}
+	b.Lag = source.Lag{IsKnown: true, IsGone: b.IsGone, Retained: t.feed.retained}
 	b.Position = t.group.point.At.String()
 	if p.isAhead {
 		b.Position = s.cursor.Position.String()

@@ -7,9 +7,10 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -87,8 +88,8 @@ func (f *feed) checkSlotServer() error {
 		reached, attributes = "a server", "standby"
 	}
 	return fmt.Errorf("%w: the address has led to %s without the replication slot %s, which another server may have. Name only that server, or add "+
-		"target_session_attrs=%s to the address. To make a new slot on this one, drop the old slot and run `compact sync FILE --resync TOPIC`",
-		failure.ErrUnreachable, reached, f.slot, attributes)
+		"target_session_attrs=%s to the address. To make a new slot on this one, drop the old slot and run %w",
+		failure.ErrUnreachable, reached, f.slot, attributes, commandline.Run("compact sync FILE --resync TOPIC", ""))
 }
 
 func (f *feed) ownsSlot() bool {

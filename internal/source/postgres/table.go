@@ -10,16 +10,13 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
-	"github.com/ledgerfold/ledgerfold/manifest"
-
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // table is the source.Source of one table, and a member of its feed.
@@ -205,7 +202,7 @@ func (t *table) check(drop, dropped []string) error {
 		switch now := t.newNameOf(name, drop); {
 		case now != "":
 			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
-				WithHint("put the new name into {drop}, and run `compact repair %s`", shell.Quote(t.Topic))
+				WithHint("put the new name into {drop}, and run `compact repair TOPIC`")
 		case slices.Contains(t.definition.Key, name):
 			return source.Usagef("{drop} has the column %q, which is a part of the key of %s", name, t.definition.Name)
 		case slices.Contains(t.unknownDrops, name) && !slices.Contains(dropped, name):
@@ -218,7 +215,7 @@ func (t *table) check(drop, dropped []string) error {
 // beginBacklog returns the state of a topic, or why the table cannot be read. If that is no fault, the backlog is empty.
 func (t *table) beginBacklog(ctx context.Context, job *source.Job, m *manifest.Manifest) (b source.Backlog, s state, err error) {
 	if t.definition.IsUnlogged && m == nil && !t.isNamed {
-		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, s, nil
+		return source.Backlog{Lag: source.NoLag, IsEmpty: true, Absence: t.definition.Refusal}, s, nil
 	}
 	b.IsGone, b.Retained = t.IsGone(), t.feed.retained
 	b.IsRefused = t.definition.Refusal != "" && t.feed.method != bySelect && !t.definition.IsUnlogged
@@ -237,14 +234,14 @@ func (t *table) beginBacklog(ctx context.Context, job *source.Job, m *manifest.M
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (source.Backlog, error) {
 	if t.isRetired() {
-		return source.Backlog{Backlog: lag.Backlog{IsKnown: true, IsGone: t.IsGone()}}, nil
+		return source.Backlog{Lag: source.Lag{IsKnown: true, IsGone: t.IsGone()}}, nil
 	}
 	b, s, err := t.beginBacklog(ctx, job, m)
 	if err != nil || b.IsEmpty {
 		return b, err
 	}
 	p := t.plan(s)
-	b.Backlog = t.backlog(&p)
+	b.Lag = t.backlog(&p)
 	b.IsGone = t.IsGone()
 	b.HasWork = !p.isAhead && (p.mustCommit || t.lane.hasChangesFrom(p.next.Position) || t.feed.isCut)
 	b.Position = max(t.feed.window.end, p.next.Position).String()
@@ -256,8 +253,8 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 }
 
 // backlog counts the changes in the spool, and estimates the rows to copy.
-func (t *table) backlog(p *plan) lag.Backlog {
-	b := lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+func (t *table) backlog(p *plan) source.Lag {
+	b := source.Lag{IsKnown: true, Retained: t.feed.retained}
 	if p.isAhead || p.retires {
 		return b
 	}
@@ -343,7 +340,7 @@ func (t *table) runImport(ctx context.Context, to *source.Import, settings inges
 	if err == nil && to.Result.State == ingest.Empty && try.hasCursor() {
 		to.Result.State = ingest.AlreadyIngested
 	}
-	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+	to.Result.Lag = source.Lag{IsKnown: true, Retained: t.feed.retained}
 	return err
 }
 

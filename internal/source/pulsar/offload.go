@@ -16,8 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/util/checked"
+	"github.com/ledgerfold/ledgerfold/internal/store/checked"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -36,9 +35,9 @@ type offloadedLedger struct {
 }
 
 func (o *offloaded) Backlog(ctx context.Context, _ *source.Job, m *manifest.Manifest, isImported func(string) bool) (b source.Backlog, err error) {
-	b.Backlog, b.State = lag.None, fmt.Sprintln(len(o.ledgers), o.ledgers[len(o.ledgers)-1].key)
+	b.Lag, b.State = source.NoLag, fmt.Sprintln(len(o.ledgers), o.ledgers[len(o.ledgers)-1].key)
 	if !isImported(b.State) {
-		b.Backlog, err = o.beyond(ctx, m)
+		b.Lag, err = o.beyond(ctx, m)
 	}
 	b.HasWork = b.Records > 0
 	return b, err
@@ -67,7 +66,7 @@ func (o *offloaded) DryRun(ctx context.Context, _ *source.Job, to *source.Import
 }
 
 // beyond returns the entries that a version lacks. Nil lacks all.
-func (o *offloaded) beyond(ctx context.Context, m *manifest.Manifest) (left lag.Backlog, err error) {
+func (o *offloaded) beyond(ctx context.Context, m *manifest.Manifest) (left source.Lag, err error) {
 	var list []int
 	if m != nil {
 		list, err = o.lacking(ctx, m)

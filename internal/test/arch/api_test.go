@@ -134,14 +134,36 @@ func TestAChangeOfAnExposedInternalTypeIsFound(t *testing.T) {
 
 // Some types have moved from one package to another, and left aliases. Programs cannot tell, but apidiff follows no type out of
 // its package.
-const movedFrom, movedTo = top + "/ingest/format", top + "/internal/record"
+const movedFrom, movedTo = top + "/ingest/format", top + "/internal/decode/record"
 
-// formerPaths gives moved packages the paths that they had. No program could name the internal one.
-var formerPaths = strings.NewReplacer(movedTo, movedFrom, top+"/internal/shred", top+"/internal/decode/shred")
+// formerPaths gives moved packages and types the paths that they had. No program could name the internal ones.
+var formerPaths = strings.NewReplacer(
+	movedTo, movedFrom,
+	top+"/internal/record", movedFrom,
+	"/internal/shred", "/internal/decode/shred",
+	"/internal/value/shred", "/internal/decode/shred",
+	"/internal/ops/health/lag", "/internal/source/lag",
+	"/internal/ops/health", "/internal/jobs",
+	"/internal/ops/resync", "/internal/source/resync",
+	"/internal/util/jobreport", "/internal/repairs",
+	"/internal/util/limits", "/internal/limits",
+	"/internal/store/", "/internal/util/",
+	"/internal/ops/", "/internal/", "/internal/append/", "/internal/", "/internal/topic/", "/internal/", "/internal/value/", "/internal/",
+)
+
+// unpromised has the internal types, by their former paths, that only pass from one public package to another. Other programs have no
+// use for their fields and methods, so these may change. Release 0.5.0 had them in the wrapper formerWrapper.
+var unpromised = []string{
+	"internal/decode/shred.Batch", "internal/decode/evolution.Schema", "internal/decode/rows.Batching", "internal/limits.Memory",
+	"ingest/format.SumKind", "ingest/format.ColumnBatch", "internal/util/opaque.Value",
+}
+
+var formerWrapper = regexp.MustCompile(regexp.QuoteMeta(top) + `/internal/util/opaque\.Value\[([^]]+)]`)
 
 // isOnlyMove reports whether a change has the same type before and after, apart from such moves.
 func isOnlyMove(message string) bool {
-	_, change, _ := strings.Cut(strings.ReplaceAll(formerPaths.Replace(message), movedFrom+".", ""), ": changed from ")
+	_, change, _ := strings.Cut(strings.ReplaceAll(formerPaths.Replace(formerWrapper.ReplaceAllString(message, "$1")), movedFrom+".", ""), ": changed from ")
+	change = strings.ReplaceAll(change, top+"/internal/jobs.", "") // package health has types that were its neighbours
 	before, after, isChange := strings.Cut(change, " to ")
 	return isChange && before == after
 }
@@ -225,8 +247,8 @@ func walkAPI(public []*types.Package) apiWalk {
 func (w apiWalk) follow(owner string, typ types.Type) {
 	switch typ := types.Unalias(typ).(type) {
 	case *types.Named:
-		if pkg := typ.Obj().Pkg(); pkg != nil && pkg.Path() == top+"/internal/util/opaque" {
-			return // only packages of this module can get at what it holds
+		if typ.Obj().Pkg() != nil && slices.Contains(unpromised, qualified(typ.Obj())) {
+			return
 		}
 		for argument := range typ.TypeArgs().Types() {
 			w.follow(owner, argument)

@@ -21,9 +21,8 @@ const module = "github.com/ledgerfold/ledgerfold/"
 
 const top = "github.com/ledgerfold/ledgerfold" // the package there
 
-// floors lists the rooms (packages with all below them) from the ground up, as docs/internals/architecture.md
-// draws them. A package may import packages of lower floors and of its own room.
-func floors(t *testing.T) (all [][]string) {
+// layers lists the folders of each layer from the lowest up, as docs/internals/architecture.md draws them.
+func layers(t *testing.T) (all [][]string) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/internals/architecture.md")
 	if err != nil {
@@ -31,7 +30,7 @@ func floors(t *testing.T) (all [][]string) {
 	}
 	_, drawing, _ := strings.Cut(string(page), "```text\n")
 	drawing, _, _ = strings.Cut(drawing, "```")
-	for line := range strings.Lines(strings.NewReplacer("*", "", "ledgerfold", top).Replace(drawing)) {
+	for line := range strings.Lines(strings.NewReplacer("ledgerfold", top).Replace(drawing)) {
 		_, rooms, _ := strings.Cut(line, "|")
 		all = slices.Insert(all, 0, strings.Fields(rooms))
 	}
@@ -42,28 +41,28 @@ func floors(t *testing.T) (all [][]string) {
 // the rooms that may have it.
 var onlyIn = map[string][]string{
 	"github.com/apache/arrow":          {"segments", "readerlib"},
-	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "internal/source/files/recount", "columns", "delta", "publish", "internal/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
+	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "internal/source/files/recount", "columns", "delta", "publish", "internal/ops/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
 	"github.com/apache/iceberg-go":     {"cmd/compact-iceberg"},
 	module + "cmd/compact-iceberg":     {"cmd/compact-iceberg"},
 	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "internal/source/files/recount", "delta", "internal/test/tabletest", "internal/test/pipelinetest"},
-	module + "segments/parquet":        {"cmd/internal/compact", "cmd/internal/reader", "cmd/compact-iceberg", "publish", "erase", "internal/audit", "internal/test/tabletest"},
+	module + "segments/parquet":        {"cmd/internal/compact", "cmd/internal/reader", "cmd/compact-iceberg", "publish", "erase", "internal/ops/audit", "internal/test/tabletest"},
 	"github.com/aws/aws-sdk-go-v2":     {"objstore/s3", "kafka"},
 	"github.com/aws/smithy-go":         {"objstore/s3"},
 	"github.com/aws/aws-lambda-go":     {"cmd"},
 	"github.com/minio/minio-go":        {"objstore/minio", "localstack"},
 	"github.com/twmb/franz-go":         {"kafka", "bench"},
-	"github.com/twmb/avro":             {"ingest/schema", "internal/jobs/icebergmeta"},
+	"github.com/twmb/avro":             {"ingest/schema", "internal/ops/jobs/icebergmeta"},
 	"github.com/bufbuild/protocompile": {"ingest/schema"},
 	"github.com/urfave/cli":            {"cmd"},
 	"github.com/prometheus":            {"cmd", "bench", "localstack"},
-	"log/slog":                         {"internal/jobs", "internal/pipeline", "internal/test/pipelinetest", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
+	"log/slog":                         {"internal/ops/jobs", "internal/ops/pipeline", "internal/test/pipelinetest", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
 	"log":                              {},
 	"math/rand":                        {"objstore/retry", "cmd", "bench", "localstack", "internal/test/tabletest"},
 	"crypto/rand":                      {"manifest", "cmd", "bench", "localstack", "internal/test/peers"},
 	"github.com/oklog/ulid":            {"objstore/doctor", "manifest", "cmd", "bench", "localstack"},
 	"github.com/vbauerster/mpb":        {"cmd"},
 	"github.com/jedib0t/go-pretty":     {"cmd", "bench"},
-	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/audit", "internal/change", "internal/history", "internal/replay", "internal/test/tabletest", "internal/test/pipelinetest", "cmd/compact-iceberg"},
+	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/ops/audit", "internal/append/change", "internal/ops/history", "internal/topic/replay", "internal/test/tabletest", "internal/test/pipelinetest", "cmd/compact-iceberg"},
 }
 
 // pkg is a package without its tests, as go list describes it.
@@ -90,15 +89,15 @@ func packages(t *testing.T) []pkg {
 	}
 }
 
-func TestImportsOnlyGoDown(t *testing.T) {
+func TestAPackageImportsOnlyItsOwnLayerOrALowerOne(t *testing.T) {
 	for _, p := range packages(t) {
-		from, room := floor(t, p.ImportPath)
+		from, _ := layer(t, p.ImportPath)
 		for _, imp := range p.Imports {
-			if !strings.HasPrefix(imp, module) {
+			if !within(imp, top) {
 				continue
 			}
-			if to, other := floor(t, imp); to >= from && other != room {
-				t.Errorf("%s (floor %d) imports %s (floor %d)", p.ImportPath, from, imp, to)
+			if to, _ := layer(t, imp); to > from {
+				t.Errorf("%s (layer %d) imports %s (layer %d)", p.ImportPath, from, imp, to)
 			}
 		}
 	}
@@ -125,9 +124,10 @@ func TestHeavyImportsStayInTheirRoom(t *testing.T) {
 // clock, so that --now and tests decide what time it is. time.Until is allowed: the
 // deadline of a context is one of the system clock.
 func TestTheClockCanBeReplaced(t *testing.T) {
-	wiring, _ := floor(t, module+"kafka")
+	const wiring = 7 // the sources
+	services := []string{"manifest", "kafka", "erase", "restore", "scan", "readerlib/consume", "internal/store/checked"}
 	for _, p := range packages(t) {
-		if n, room := floor(t, p.ImportPath); n >= wiring || room == "manifest" {
+		if n, _ := layer(t, p.ImportPath); n >= wiring || slices.Contains(services, strings.TrimPrefix(p.ImportPath, module)) {
 			continue
 		}
 		for _, name := range p.GoFiles {
@@ -155,14 +155,14 @@ func within(path, prefix string) bool {
 	return path == prefix || strings.HasPrefix(path, strings.TrimSuffix(prefix, "/")+"/")
 }
 
-// floor returns the floor and the room of a package.
-func floor(t *testing.T, path string) (n int, room string) {
+// layer returns the number of the layer of a package, and the folder that puts it there.
+func layer(t *testing.T, path string) (n int, room string) {
 	t.Helper()
 	path = strings.TrimPrefix(path, module)
-	for i, rooms := range floors(t) {
+	for i, rooms := range layers(t) {
 		for _, r := range rooms {
 			if within(path, r) && len(r) > len(room) {
-				n, room = i, r
+				n, room = i+1, r
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/repair"
-
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/repair"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -105,7 +103,7 @@ func (w *world) runRepair(ctx context.Context, store objstore.Store, missing str
 	w.must(err)
 	job := repair.Job{
 		File: file, Env: pipeline.Env{Store: store, Jobs: new(jobs.Runner), Missing: resync.Missing(missing)},
-		Announce: func(string, repair.Step) {}, Confirm: func(string) error { return nil }, Choose: func(error) resync.Missing { return "" },
+		Announce: func(string, repair.Step) {}, Confirm: func(string) error { return nil }, Choose: func(*resync.Undecided) resync.Missing { return "" },
 	}
 	var result repair.Result
 	err = job.Run(ctx, "t", func(r repair.Result) { result = r })

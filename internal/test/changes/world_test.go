@@ -13,13 +13,12 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
-
-	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
 // feed delivers the rows of a database in one way.

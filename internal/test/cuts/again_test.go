@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 )
 
 // These tests read an input again, or after its options or its schema have changed.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/columns"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -309,7 +309,7 @@ func TestADroppedFieldStaysDroppedWhenItsParentIsRenamed(t *testing.T) {
 	w.Equal("whether the new path is named", strings.Contains(fmt.Sprint(w.cycle()), `to "address.street"`), true)
 	w.Text = strings.Replace(w.Text, "addr.street", "addr.street, address.street", 1)
 	w.SyncWith(pipeline.Env{Resync: "t"}, "")
-	w.has("address", `a={"city":"x"} b={"city":"y"}`)
+	w.has("address", `a={"city":"x"} b={"city":"y"}`, manifest.DoubtLostColumn)
 }
 
 func TestAJSONSchemaGivesEventsDatesAndDecimals(t *testing.T) {

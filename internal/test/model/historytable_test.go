@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"testing"
 
-	historytopic "github.com/ledgerfold/ledgerfold/internal/history"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	historytopic "github.com/ledgerfold/ledgerfold/internal/ops/history"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"

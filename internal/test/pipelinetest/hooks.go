@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 )
 
 // Hooks is a server that notes the requests of alarms.

@@ -16,8 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -172,8 +174,13 @@ func (w *World) Replace(prefix string, objects map[string][]byte) {
 func (w *World) DoubtsOf(topic string, want ...manifest.DoubtKind) {
 	w.Helper()
 	var kinds []manifest.DoubtKind
-	for _, d := range w.Latest(topic).Doubts {
+	for _, d := range w.Suspicions(topic) {
 		kinds = append(kinds, d.Kind)
 	}
 	w.Equal(fmt.Sprint("the doubts ", w.Latest(topic).Doubts), kinds, want)
+}
+
+// Suspicions returns the doubts that make a topic suspect.
+func (w *World) Suspicions(topic string) []health.Doubt {
+	return health.DoubtsOf(w.Latest(topic), commandline.Sync{})
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 )
@@ -21,14 +21,18 @@ func TestARenamedTableRaisesTheAlarms(t *testing.T) {
 	d.sql("create table t (id int primary key); create table u (like t including all); insert into t values (1); create publication lake for all tables")
 	d.Equal("the first cycle", h.After(d.World, 200, pipeline.Env{}), "GET")
 	d.sql("drop table u")
-	d.Equal("a dropped table", h.After(d.World, 200, pipeline.Env{}), "GET")
+	d.Equal("a dropped table", h.After(d.World, 200, pipeline.Env{}),
+		"POST Ledgerfold: `public.u` is gone: the table was dropped, or has become a partition. Run `compact acknowledge public.u gone --sync f.yaml`.")
+	_, err := d.Runner.Acknowledge(t.Context(), d.Topic("public.u"), nil)
+	d.Must(err)
+	d.Equal("its acknowledgement", h.After(d.World, 200, pipeline.Env{}), "POST Ledgerfold: `public.u` is ok again.; GET")
 
 	d.sql("alter table t rename to v")
 	d.Equal("the rename", h.After(d.World, 200, pipeline.Env{}),
-		"POST Ledgerfold: public.t no longer changes: the table public.t was renamed to public.v. Run `compact repair public.t --sync f.yaml`.")
+		"POST Ledgerfold: `public.t` is renamed: `the table public.t was renamed to public.v`. Run `compact acknowledge public.t renamed --sync f.yaml`.")
 	d.Equal("an idle cycle", h.After(d.World, 200, pipeline.Env{}), "")
 	read(", exclude: [public.t]")
-	d.Equal("the exclusion", h.After(d.World, 200, pipeline.Env{}), "POST Ledgerfold: public.t is ok again.; GET")
+	d.Equal("the exclusion", h.After(d.World, 200, pipeline.Env{}), "POST Ledgerfold: `public.t` is ok again.; GET")
 }
 
 func TestTheRemedyNamesARowFilter(t *testing.T) {

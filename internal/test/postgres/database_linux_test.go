@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/audit"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -126,8 +126,8 @@ func (d *database) cycleWithGap(table string, messages int64, reason string) {
 	d.matches(table, "select * from "+table)
 	d.Equal("the health and the messages", []any{r.Health, len(r.Doubts), r.Messages}, []any{"suspect", 1, messages})
 	m := d.Latest(r.Topic)
-	if m.Doubts[0].Kind != manifest.DoubtLogGap || !strings.Contains(m.Doubts[0].Reason, reason) {
-		d.Fatalf("the doubt is %v, want log_gap with %q", m.Doubts[0], reason)
+	if doubt := d.Suspicions(r.Topic)[0]; doubt.Kind != manifest.DoubtLogGap || !strings.Contains(doubt.Reason, reason) {
+		d.Fatalf("the doubt is %v, want log_gap with %q", doubt, reason)
 	}
 	_, err := d.Topic(r.Topic).Commit(d.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
 	d.Must(err)

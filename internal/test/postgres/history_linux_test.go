@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/history"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/history"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/scan"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -340,7 +340,7 @@ func (w *workload) check(worst effect) {
 		}
 		isDoubted = true
 		m := w.Latest(r.Topic)
-		_, err := w.Topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{m.Doubts[0].Kind}, Through: m.Version}})
+		_, err := w.Topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{r.Doubts[0].Kind}, Through: m.Version}})
 		w.Must(err)
 	}
 	w.checkRows(topic)

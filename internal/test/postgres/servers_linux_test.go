@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -37,7 +37,7 @@ func TestEachUndetectedChangeOfTheManualLeavesNoTrace(t *testing.T) {
 	// shows runs a cycle, which must raise no doubt, and reports whether a row of the history has all of some texts.
 	shows := func(d *database, texts ...string) bool {
 		d.Sync("")
-		d.Equal("the doubts", slices.Concat(d.Latest("public.t").Doubts, d.Latest("public.t_history").Doubts), "[]")
+		d.Equal("the doubts", slices.Concat(d.Suspicions("public.t"), d.Suspicions("public.t_history")), "[]")
 		return slices.ContainsFunc(d.HistoryRows("public.t"), func(m segments.Message) bool {
 			return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(m.Value), text) })
 		})

@@ -8,6 +8,7 @@ package tabletest
 import (
 	"bufio"
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -19,14 +20,12 @@ import (
 	"strings"
 	"testing"
 
-	_ "embed"
-
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/store/checked"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
-	"github.com/ledgerfold/ledgerfold/internal/util/checked"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"

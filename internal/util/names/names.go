@@ -1,4 +1,8 @@
 // Package names finds names in what people write and read: misspelt ones, patterns, and secrets.
+//
+// Where to find it:
+//
+//   - Masking secrets in messages: secrets.go.
 package names
 
 import (

@@ -31,3 +31,21 @@ func Quote(text string) string {
 	}
 	return string(word) + "'"
 }
+
+// QuoteWithVariables is Quote for a text of a sync file. The shell inserts each ${NAME} in it.
+func QuoteWithVariables(text string) string {
+	before, rest, hasVariable := strings.Cut(text, "${")
+	name, after, isClosed := strings.Cut(rest, "}")
+	isNoName := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	if !hasVariable || !isClosed || strings.ContainsFunc(name, isNoName) {
+		return Quote(text)
+	}
+	word := `"${` + name + `}"`
+	if before != "" {
+		word = Quote(before) + word
+	}
+	if after != "" {
+		word += QuoteWithVariables(after)
+	}
+	return word
+}

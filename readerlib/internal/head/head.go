@@ -9,13 +9,15 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/txnfilter"
 )
 
 // ErrExpired is readerlib.ErrSnapshotExpired.
-var ErrExpired = errors.New("snapshot expired")
+var ErrExpired = exit.New(exit.Retryable, "snapshot expired",
+	"no data is lost, and what was printed is correct. gc deleted the version during the read; read again")
 
 // Expired marks the errors that mean ErrExpired: an object is missing, which must never
 // look like an object without rows.

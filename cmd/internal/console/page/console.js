@@ -140,8 +140,11 @@ const healths = {
 	new: {rank: 2, level: "new", text: "new"},
 	waiting: {rank: 1, level: "wait", text: "waiting"},
 	behind: {rank: 1, level: "wait", text: "behind"},
+	text_column: {rank: 0, level: "bad", text: "text column"},
 };
 const healthOf = word => healths[word] || {rank: 0, level: "bad", text: word};
+// worstOf returns the word for a topic in a list: its health, unless a healthy topic has a problem.
+const worstOf = t => t.worst_problem || t.health;
 const pill = word => h("span", {class: "pill " + healthOf(word).level}, plain(healthOf(word).text));
 
 const topicLink = (name, rest = "") => "#/topic/" + encodeURIComponent(name) + rest;
@@ -169,7 +172,7 @@ function command(text) {
 
 // ---- All topics ----
 
-const list = {names: [], pending: [], known: new Map(), at: 0, find: "", by: "health", down: false, most: 200};
+const list = {names: [], pending: [], notes: [], known: new Map(), at: 0, find: "", by: "health", down: false, most: 200};
 
 // monthly is the cost of a topic's storage and requests, as far as they are known.
 const monthly = t => (t.dollars || 0) + (t.request_cost?.dollars || 0);
@@ -177,7 +180,7 @@ const lastSync = t => Date.parse(t.synced_at) || 0;
 
 const columns = [
 	{id: "topic", name: "Topic", key: t => t.topic},
-	{id: "health", name: "Health", key: t => healthOf(t.health).rank},
+	{id: "health", name: "Health", key: t => healthOf(worstOf(t)).rank},
 	{id: "rows", name: "Rows", right: true, key: t => t.rows ?? -1, down: true},
 	{id: "messages", name: "Messages", right: true, key: t => t.messages, down: true},
 	{id: "stored", name: "Size", right: true, key: t => t.stored, down: true},
@@ -195,7 +198,7 @@ function topicRow(name) {
 	const cell = (column, late, ...content) => h("td", {class: "right even" + (late ? " late" : ""), "data-name": column}, h("span", null, content));
 	return h("tr", {class: "row"},
 		h("td", {class: "wide"}, link),
-		h("td", {class: "health"}, pill(t.health)),
+		h("td", {class: "health"}, pill(worstOf(t))),
 		cell("Rows", false, t.rows == null ? h("span", {class: "soft", title: "The topic has no table"}, "–") : h("a", {href: topicLink(name, "/rows"), title: "Show the rows"}, short(t.rows))),
 		cell("Messages", false, h("a", {href: topicLink(name, "/messages"), title: "Show the messages"}, short(t.messages))),
 		cell("Size", false, bytes(t.stored)),
@@ -221,11 +224,12 @@ function sorted() {
 function totals() {
 	const all = [...list.known.values()];
 	const sum = key => all.reduce((n, t) => n + (t[key] || 0), 0);
-	const bad = all.filter(t => healthOf(t.health).level === "bad").length;
-	const wait = all.filter(t => healthOf(t.health).level === "wait").length;
+	const bad = all.filter(t => t.worst_problem || healthOf(t.health).level === "bad").length;
+	const wait = all.filter(t => healthOf(worstOf(t)).level === "wait").length;
 	const isAll = all.length >= list.names.length;
 	let title = `${plural(list.names.length, "topic")}`;
 	if (bad) title = `${count(bad)} of ${plural(list.names.length, "topic")} ${bad === 1 ? "needs" : "need"} attention`;
+	else if (list.notes.length) title = `${plural(list.notes.length, "problem needs", "problems need")} attention`;
 	else if (wait) title = `${count(wait)} of ${plural(list.names.length, "topic")} ${wait === 1 ? "waits" : "wait"} for a transaction`;
 	else if (list.pending.length) title = `${plural(list.pending.length, "source has", "sources have")} no topic yet`;
 	else if (list.names.length === 0) title = "No topics yet";
@@ -240,10 +244,9 @@ function totals() {
 	];
 }
 
-// pendingSources shows the sources that have no topic yet.
-const pendingSources = () => list.pending.map(({source, cause}) => noteBox(cause ?
-	{level: "bad", title: "A source cannot be imported", text: `${source} has no topic yet: ${cause}.`, command: "compact repair"} :
-	{level: "wait", title: "A source is waiting for data", text: `${source} has nothing to import yet. If it should have, check its address in the sync file.`}));
+// pendingSources shows the problems of no topic, and the sources that wait for their first records.
+const pendingSources = () => [...list.notes, ...list.pending.filter(({cause}) => !cause).map(({source}) =>
+	({level: "wait", title: "A source is waiting for data", text: `${source} has nothing to import yet. If it should have, check its address in the sync file.`}))].map(noteBox);
 
 const engines = {duckdb: "DuckDB", sql: "DuckDB shell", polars: "Polars", spark: "Spark"};
 
@@ -326,6 +329,7 @@ async function showTopics() {
 				isFirst = false;
 				list.names = line.topics;
 				list.pending = line.pending_sources || [];
+				list.notes = line.notes || [];
 				for (const name of list.known.keys()) if (!line.topics.includes(name)) list.known.delete(name);
 			}
 			timer = timer || setTimeout(() => { timer = 0; draw(); }, 150);

@@ -11,13 +11,12 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-
 	"github.com/parquet-go/parquet-go"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // ErrFile says that a Parquet file is wrong.

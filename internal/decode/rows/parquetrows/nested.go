@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // fitsColumns reports whether some members of an object can go into a batch without the JSON of their rows. That is not so if a value decides

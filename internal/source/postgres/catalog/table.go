@@ -1,5 +1,9 @@
 // Package catalog reads what the system catalog of Postgres says of the tables of a publication. Many changes of a table send nothing
 // through logical replication, so each cycle compares digests of these facts with those in the table's cursor.
+//
+// Where to find it:
+//
+//   - Which Postgres migrations need no repair: migration.go; carryOver in internal/source/postgres/migration.go.
 package catalog
 
 import (

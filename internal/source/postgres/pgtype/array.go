@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 )
 
 // appendArray adds an array such as {{1,NULL},{3,"4"}} as nested lists. Bounds before it, as in [0:1]={1,2}, are left out.

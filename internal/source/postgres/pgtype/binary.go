@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // A copy fetches the common types in their binary form, which saves the server more than half of its work. The text of a value stays its

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // A test of package postgres compares the texts with those of a server.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 )
 
 // A value of Postgres can have 1 GB, and all tables share one stream. So a value that cannot fit into the memory limit is discarded

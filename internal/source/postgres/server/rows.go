@@ -6,9 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/shred"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // Rows is some rows of a result as the server has sent them, which is one whole DataRow message for each. The goroutine that reads a

@@ -9,6 +9,11 @@
 //	sameserver.go how all connections of a cycle reach one server
 //	point.go      snapshots that need no slot, and their order
 //	claim.go      how overlapping cycles keep each other from advancing a slot too far
+//
+// Where to find it:
+//
+//   - How a snapshot of Postgres becomes column batches: rows.go, internal/source/postgres/copybatches.go,
+//     internal/source/postgres/batchchunk.go, internal/source/postgres/pgtype/column.go.
 package server
 
 import (
@@ -28,8 +33,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

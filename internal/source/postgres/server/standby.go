@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 )
 
 // Before a standby removes rows, it lists the transactions that may need them, and waits until these end or it has cancelled them. That
@@ -97,6 +96,9 @@ func (g *guard) check() error {
 
 // snapshotEnded returns the error for a snapshot whose holder or guard is gone. It is transient, because the next cycle has a new snapshot.
 func snapshotEnded(cause error) error {
-	reason := strings.TrimPrefix(cause.Error(), failure.ErrUnreachable.Error()+": ")
-	return fmt.Errorf("%w: the snapshot of the cycle has ended (on a standby, hot_standby_feedback keeps vacuum from causing that): %s", failure.ErrUnreachable, reason)
+	const ended = "the snapshot of the cycle has ended (on a standby, hot_standby_feedback keeps vacuum from causing that)"
+	if errors.Is(cause, failure.ErrUnreachable) {
+		return fmt.Errorf("%s: %w", ended, cause)
+	}
+	return fmt.Errorf("%w: %s: %v", failure.ErrUnreachable, ended, cause)
 }

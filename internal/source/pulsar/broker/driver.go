@@ -227,4 +227,4 @@ func explain(err error) error {
 // busyError is a manifest.ErrConflict without its text, which speaks of commits.
 type busyError struct{ error }
 
-func (busyError) Is(target error) bool { return target == manifest.ErrConflict }
+func (busyError) Is(target error) bool { return errors.Is(manifest.ErrConflict, target) }

@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // A reader whose start has been trimmed gets no error: it begins at the first entry that is left. Ids have gaps anyway, so
@@ -104,7 +103,7 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 		reason = fmt.Sprintf("Pulsar has expired unread entries of %s after %s, through %s, and has trimmed the ledger that was read last", p.name, passed, held)
 		if !p.allowsLoss {
 			return option.Errorf("%w: %s. Let the source send all rows again, then run %w; or go on without the entries by "+
-				"{allow-incomplete}. Import more often, or raise the message TTL, the backlog quota or the retention", failure.ErrLost, reason, commandline.ErrResync)
+				"{allow-incomplete}. Import more often, or raise the message TTL, the backlog quota or the retention", failure.ErrLost, reason, commandline.Resync(""))
 		}
 	}
 	p.doubt(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: reason})
@@ -141,5 +140,5 @@ func (p *partition) keepsLedger(ctx context.Context, ledger int64, written segme
 // errReplaced is the error for a topic of Pulsar that does not continue the cursor.
 func errReplaced(name, why string) error {
 	return option.Errorf("%w: %s is not the topic that was read before: %s. %w makes the topic equal to "+
-		"what Pulsar has now; to add all of that behind what the topic has instead, use a new {source NAME}", failure.ErrLost, name, why, commandline.ErrResync)
+		"what Pulsar has now; to add all of that behind what the topic has instead, use a new {source NAME}", failure.ErrLost, name, why, commandline.Resync(""))
 }

@@ -8,12 +8,11 @@ import (
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -61,7 +60,7 @@ func (t *topic) importToEnd(ctx context.Context, to *source.Import, unproven []s
 			return err
 		}
 		held, err := m.heldBack(ctx)
-		to.Result.Lag = lag.Backlog{IsKnown: true, Records: m.entriesLeft() + held}
+		to.Result.Lag = source.Lag{IsKnown: true, Records: m.entriesLeft() + held}
 		stillUnproven = m.leftUnproven()
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 )
 
 // Client has the connections to one cluster, which it opens when they are needed. It is safe for concurrent use. Hosts must be

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 )
 
 // Errors beside those of package failure.
@@ -30,7 +30,7 @@ var (
 type interrupted struct{}
 
 func (interrupted) Error() string        { return "the broker is not ready" }
-func (interrupted) Is(target error) bool { return target == failure.ErrUnreachable }
+func (interrupted) Is(target error) bool { return errors.Is(failure.ErrUnreachable, target) }
 
 // The values of ServerError that have a meaning here.
 const (

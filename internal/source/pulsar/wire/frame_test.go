@@ -7,7 +7,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 

@@ -1,0 +1,168 @@
+package appender
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// BatchReader is a Reader that can pass many records as one column batch. The appender then takes a step for each batch in
+// place of each record, and other goroutines do all the work on the rows. The result is the same as with Next, which stays the
+// definition, apart from where blocks and segments end.
+type BatchReader interface {
+	Reader
+
+	// PeekBatch returns the next records, or nil. It returns nil unless Admit would accept each of them, and Lookup would say the
+	// same of all: that the topic has them, or nothing. It can be called again. After it, Next returns the first of these records.
+	PeekBatch() (_ *record.ColumnBatch, isStored bool)
+
+	// TakeBatch is Next and Admit for all records of the batch that PeekBatch has just returned. Its Rows become the caller's.
+	TakeBatch(*record.ColumnBatch)
+}
+
+// BatchBytes returns how large the column batches of a run may be (segments.Message.Bytes), or 0 if it takes none.
+//
+// A batch goes into a segment whole, so a segment can become larger than its setting by this much.
+func BatchBytes(s manifest.Settings, o *Options) int64 {
+	if s.Layout != segments.LayoutColumns || len(o.Guards) > 0 || o.Omit != nil || o.Skip != nil {
+		return 0
+	}
+	return min(segmentBytes(s, o.MaxMemory)/8, 6*s.BatchBytes)
+}
+
+// BatchBytesOf is BatchBytes for the current input of a run.
+func BatchBytesOf(a *Appender) int64 { return BatchBytes(a.settings, &a.input.Options) }
+
+// nextBatch adds the next records as a batch if that is possible, and reports whether it was.
+func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error) {
+	b, isStored := from.PeekBatch()
+	if b == nil {
+		return false, nil
+	}
+	if !isStored {
+		if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
+			return false, err
+		}
+		// After a conflict, another run may have added some of these records.
+		if b, isStored = from.PeekBatch(); b == nil {
+			return false, nil
+		}
+	}
+
+	from.TakeBatch(b)
+	a.input.result.Records += int64(len(b.Lines))
+	if err := a.passBatch(ctx, b, isStored); err != nil {
+		return false, err
+	}
+	return true, ctx.Err()
+}
+
+// TakeBatch is Appender.Take for the records of a batch that are new, and that need no Cursor.Admit. If it reports true, it has taken over
+// b.Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytesOf.
+func TakeBatch(ctx context.Context, a *Appender, b *record.ColumnBatch) (bool, error) {
+	if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
+		return false, err
+	}
+	return true, a.passBatch(ctx, b, false)
+}
+
+// makeRoomForBatch is makeRoom for the first record of a batch. It reports false if that needs a decision.
+func (a *Appender) makeRoomForBatch(ctx context.Context, b *record.ColumnBatch) (bool, error) {
+	var rec Record
+	first, _ := b.Rows.Ends()
+	b.Record(0, []segments.Message{*first}, &rec)
+	pair := pair{slices.Clone(a.pair.key), a.pair.isOpen}
+	if err := a.makeRoom(ctx, &rec, &pair); err != nil {
+		return false, err
+	}
+	if err := a.tail.learn(ctx, a.base, &rec); err != nil {
+		return false, err
+	}
+	return !a.isFull() && a.tail.refuses(&rec) == nil, nil
+}
+
+// passBatch adds the records of a batch, or counts them as duplicates.
+func (a *Appender) passBatch(ctx context.Context, b *record.ColumnBatch, isStored bool) error {
+	in := a.input
+	var rec Record
+	_, last := b.Rows.Ends()
+	b.Record(len(b.Lines)-1, []segments.Message{*last}, &rec)
+	a.pair.holds(&rec, false)
+	if isStored {
+		in.result.Duplicates += int64(len(b.Lines))
+		b.Rows.Release()
+	} else if err := a.addBatch(ctx, b); err != nil {
+		return in.Unit.Bad(&rec, err)
+	}
+	in.line = max(in.line, b.LastLine())
+	a.reportProgress()
+	return nil
+}
+
+// addBatch is Add for the records of a batch.
+func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
+	m, _ := b.Rows.Ends()
+	first, err := a.tail.assignAll(len(b.Lines), m.Txn)
+	if err != nil {
+		return err
+	}
+	a.types.addBatch(b)
+	if b.Types == nil && a.settings.Fold == manifest.FoldPartial {
+		a.types.distinct.addBatch(b.Rows)
+	}
+
+	rows, isFiltered := len(b.Lines), b.IsChange && a.settings.Fold == manifest.FoldAll
+	if b.Rows.HasEqualHeaders() && !isFiltered {
+		rows = 1
+	}
+	var rec Record
+	b.Record(0, make([]segments.Message, 1), &rec)
+	for row := range rows {
+		rec.Line = b.Lines[row]
+		b.Rows.Header(row, &rec.Messages[0])
+		if isFiltered { // it removes no row of a batch, but later records depend on which keys these have deleted
+			if err := a.segment.draft.Filter(ctx, &rec); err != nil {
+				return err
+			}
+		}
+		a.segment.draft.Note(&rec, segments.At(first.Ledger, first.Entry+int64(row)))
+	}
+	a.segment.noteBatch(b)
+	return a.segment.writer.AppendBatch(b.Rows, first, a.tail.now)
+}
+
+// assignAll finds places for so many records without offsets, and returns the first. The others are the entries that follow it.
+func (t *tail) assignAll(records int, txn segments.Null[segments.TxnID]) (segments.Position, error) {
+	first, err := t.assign(segments.Null[int64]{})
+	if err == nil && txn.Valid {
+		err = t.txns.Add(txn.V, first, t.before)
+	}
+	last := segments.At(first.Ledger, first.Entry+int64(records)-1)
+	switch {
+	case err != nil:
+		return first, err
+	case last.Entry < first.Entry:
+		return first, errors.New("the ledger has reached the last entry there can be")
+	case records > 1:
+		t.before, t.last = segments.At(last.Ledger, last.Entry-1), last
+	}
+	return first, nil
+}
+
+// noteBatch is note for the records of a batch.
+func (s *segment) noteBatch(b *record.ColumnBatch) {
+	s.messages += int64(len(b.Lines))
+	o := origin{rows: 1, event: b.Event, timing: b.Timing, isChange: b.IsChange}
+	if b.LastLine()-b.Lines[0] == int64(len(b.Lines)-1) {
+		o.line, o.repeats = b.Lines[0], uint32(len(b.Lines)-1)
+		s.origins = append(s.origins, o)
+		return
+	}
+	for _, o.line = range b.Lines {
+		s.origins = appendOrigin(s.origins, &o)
+	}
+}

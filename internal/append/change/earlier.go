@@ -1,0 +1,416 @@
+package change
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// earlier reads what the topic has of the keys of one segment. It looks all keys up together, so the usual segment costs one batched
+// lookup in the compacted view. The log is searched only for resent changes, for key updates whose delete came earlier, and under
+// folds whose view does not show the last message.
+type earlier struct {
+	topic    *manifest.Topic
+	values   *values
+	maxBytes int64 // of the rows of one lookup
+	keys     map[string]*key
+
+	// They are nil until something is read. The version is the latest one, because the files of an older one may be gone.
+	reader  *readerlib.Reader
+	version *manifest.Manifest
+}
+
+// key is what is known of the messages of one key. They are linked from the last to the first:
+//
+//	lastRow -> ... -> firstRow -> lastStored -> ... -> oldest
+//	\----- in the segment ----/   \------ in the topic -----/
+type key struct {
+	text string
+
+	firstRow, lastRow  *message
+	lastStored, oldest *message
+	oldestAt           segments.Position
+
+	isLookedUp bool
+	winner     *message // what the key holds in the compacted view, or nil
+	winnerAt   segments.Position
+	winnerTxn  segments.Null[segments.TxnID] // only while that is open
+}
+
+// view is what the stage reads of a topic. An open transaction is usually that of the import itself.
+var view = readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted}
+
+func newEarlier(t *manifest.Topic, v *values, maxBytes int64) *earlier {
+	return &earlier{topic: t, values: v, maxBytes: maxBytes, keys: make(map[string]*key)}
+}
+
+func (e *earlier) key(text []byte) *key {
+	k := e.keys[string(text)]
+	if k == nil {
+		k = &key{text: string(text)}
+		e.keys[k.text] = k
+	}
+	return k
+}
+
+func (k *key) addRow(m *message) {
+	m.previous, k.lastRow = k.lastRow, m
+	if k.firstRow == nil {
+		k.firstRow = m
+	}
+}
+
+// setLastStored makes a message the only stored one that is known.
+func (k *key) setLastStored(m *message, at segments.Position) {
+	k.lastStored, k.oldest, k.oldestAt = m, m, at
+	if k.firstRow != nil {
+		k.firstRow.previous = m
+	}
+}
+
+func (e *earlier) open(ctx context.Context) (err error) {
+	if e.reader != nil {
+		return nil
+	}
+	e.reader, err = readerlib.Open(ctx, e.topic, view)
+	if err == nil {
+		e.version = e.reader.Snapshot()
+	}
+	return err
+}
+
+func (e *earlier) keep(m *segments.Message) (_ *message, err error) {
+	kept := new(messageOf(m, stored))
+	if !kept.deletes {
+		kept.value, err = e.values.keep(m.Value)
+	}
+	return kept, err
+}
+
+// lookUp reads the winners of some keys, each only once. The size of the rows is not known in advance, so it begins with a few, and
+// then takes as many at once as are likely to fit into maxBytes.
+func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
+	const firstKeys, maxKeys = 256, 1 << 16
+	var left []*key
+	for _, k := range keys {
+		if !k.isLookedUp {
+			k.isLookedUp = true
+			left = append(left, k)
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	if err := e.open(ctx); err != nil {
+		return err
+	}
+	for n := firstKeys; len(left) > 0; {
+		some := left[:min(n, len(left))]
+		left = left[len(some):]
+		texts := make([][]byte, len(some))
+		for i, k := range some {
+			texts[i] = []byte(k.text)
+		}
+		found, err := e.reader.Winners(ctx, texts)
+		if err != nil {
+			return err
+		}
+		var rows, size int64
+		for i, k := range some {
+			if !found[i].Valid {
+				continue
+			}
+			m := &found[i].V
+			rows++
+			size += m.Bytes()
+			if k.winner, err = e.keep(m); err != nil {
+				return err
+			}
+			k.winnerAt = m.Position
+			if m.Position.EntryPosition().After(e.version.MaxRead) {
+				k.winnerTxn = m.Txn
+			}
+		}
+		n = min(16*n, maxKeys)
+		if size > 0 {
+			n = int(max(1, min(maxKeys, e.maxBytes*rows/size)))
+		}
+	}
+	return nil
+}
+
+// readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.
+//
+// Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
+// It can also lose to a message without an id: the null of a resent delete, which has won with the time of its row, or a snapshot row,
+// which has the time of its snapshot. hasIDs says that an incomplete row has an id, and so could tell that.
+func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, hasIDs bool) error {
+	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
+		return err
+	}
+	var open []*key
+	for _, k := range keys {
+		if k.winner != nil && k.lastStored == nil {
+			k.setLastStored(k.winner, k.winnerAt)
+			open = append(open, k)
+		}
+	}
+	rule, isFoldedAsSet := fold.Of(e.version.Settings), e.version.IsFoldedAsSet()
+	keepsFirst := rule.Keeps() && !rule.ByEvent()
+	if keepsFirst && isFoldedAsSet {
+		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.deletes })
+	} else if isFoldedAsSet && !rule.ByEvent() {
+		return nil
+	} else if isFoldedAsSet && !hasColumnTimes {
+		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.hasID() || (!k.winner.deletes && !hasIDs) })
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			return k.lastStored != k.winner || k.winnerAt.EntryPosition().After(segment.Range.Through)
+		})
+		if len(open) == 0 {
+			break
+		}
+		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool {
+			oldest := segment.Info.MinEvent
+			return rule.ByEvent() && isFoldedAsSet && oldest.Valid && oldest.V > k.winner.time.Millis
+		})
+		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
+			if err != nil {
+				return err
+			}
+			if k := e.keys[string(m.Key)]; m.Position.After(k.winnerAt) {
+				later, err := e.keep(m)
+				if err != nil {
+					return err
+				}
+				k.setLastStored(later, m.Position)
+			}
+		}
+	}
+	for _, k := range open {
+		isTrimmed := !k.winnerAt.EntryPosition().After(e.version.RetainedAfter)
+		if keepsFirst && isTrimmed && k.lastStored == k.winner {
+			k.winner.exactness = segments.Guessed // its later changes may be trimmed, too
+		}
+	}
+	return nil
+}
+
+// endWithTimedDelete returns those of some keys whose last message with an event time is a delete, in a topic with order=event_time.
+// That is their winner, or a later message that has lost to it, which lies in a segment with a time that is not after the winner's.
+func (e *earlier) endWithTimedDelete(ctx context.Context, keys []*key) (deleted []*key, _ error) {
+	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	open := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return k.winner == nil })
+	keys = slices.Clone(open)
+	lastDeletes := make(map[*key]bool) // of the keys with a message that has lost
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			_, isFound := lastDeletes[k]
+			return isFound || k.winnerAt.EntryPosition().After(segment.Range.Through)
+		})
+		if len(open) == 0 {
+			break
+		}
+		oldest := segment.Info.MinEvent
+		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool { return !oldest.Valid || oldest.V > k.winner.time.Millis })
+		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
+			if err != nil {
+				return nil, err
+			}
+			if k := e.keys[string(m.Key)]; m.Position.After(k.winnerAt) && m.EventTime.Valid {
+				lastDeletes[k] = m.Kind == segments.KindTombstone
+			}
+		}
+	}
+	return slices.DeleteFunc(keys, func(k *key) bool {
+		if deletes, hasLost := lastDeletes[k]; hasLost {
+			return !deletes
+		}
+		return !k.winner.deletes || k.winner.time == fold.Untimed
+	}), nil
+}
+
+// readExpiredDeletes sets the last stored message of the keys whose delete has left the compacted view, but not the log. It follows
+// readLast. since has a time for each key, before which its delete does not matter. It loses the keys that are found.
+func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segments.Millis) error {
+	if len(since) == 0 {
+		return nil
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil || len(since) == 0 {
+			return err
+		}
+		newest := segment.Info.MaxEvent // a segment of resent events can follow newer ones
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(since)), func(k *key) bool { return newest.Valid && newest.V < since[k] })
+		last := make(map[*key]segments.Message)
+		for m, err := range e.messagesOf(ctx, segment, open) {
+			if err != nil {
+				return err
+			}
+			last[e.keys[string(m.Key)]] = segments.Message{Position: m.Position, Kind: m.Kind, Change: m.Change, EventTime: m.EventTime}
+		}
+		for k, m := range last {
+			delete(since, k)
+			if m.Kind == segments.KindTombstone { // a value that has expired stays away
+				k.setLastStored(new(messageOf(&m, stored)), m.Position)
+			}
+		}
+	}
+	return nil
+}
+
+// mayHaveTrimmed reports whether a trim may have removed a copy of a change. No message is published before its change,
+// and a trim by age takes none that is younger than the retention, even if a lagging partition has left older ones in the log.
+func (e *earlier) mayHaveTrimmed(id segments.ChangeID) bool {
+	if e.version == nil || e.version.RetainedAfter.IsNone() {
+		return false
+	}
+	oldest := e.version.OriginalTotals().MinPublish
+	expired := segments.MillisOf(e.topic.Now().Add(-time.Duration(e.version.Settings.Retention)))
+	return !oldest.Valid || id.Time <= max(oldest.V, expired)
+}
+
+// readOlder goes back through the log. open returns the keys that need older messages; it is asked again after each segment that
+// had some. A key without a stored message has none that could be found.
+func (e *earlier) readOlder(ctx context.Context, open func() []*key) error {
+	next := func() []*key { return slices.DeleteFunc(open(), func(k *key) bool { return k.oldest == nil }) }
+	keys := next()
+	if len(keys) == 0 {
+		return nil
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+		wanted := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return !k.oldestAt.EntryPosition().After(segment.Range.After) })
+		type span struct {
+			first, last *message
+			firstAt     segments.Position
+		}
+		found := make(map[*key]span)
+		for m, err := range e.messagesOf(ctx, segment, wanted) {
+			if err != nil {
+				return err
+			}
+			k := e.keys[string(m.Key)]
+			if !m.Position.Before(k.oldestAt) {
+				continue
+			}
+			older, err := e.keep(m)
+			if err != nil {
+				return err
+			}
+			s, isKnown := found[k]
+			if !isKnown {
+				s = span{first: older, firstAt: m.Position}
+			}
+			older.previous, s.last = s.last, older
+			found[k] = s
+		}
+		for k, s := range found {
+			k.oldest.previous = s.last
+			k.oldest, k.oldestAt = s.first, s.firstAt
+		}
+		if len(found) > 0 {
+			keys = next()
+		}
+	}
+	return nil
+}
+
+// messagesOf yields the messages that an original has of some keys, in order, without the aborted ones.
+func (e *earlier) messagesOf(ctx context.Context, original *manifest.Segment, keys []*key) iter.Seq2[*segments.Message, error] {
+	digests := make([]segments.Digest, len(keys))
+	for i, k := range keys {
+		digests[i] = e.topic.Hasher().Digest([]byte(k.text))
+	}
+	slices.SortFunc(digests, segments.Digest.Compare)
+	digests = slices.Compact(digests)
+	return func(yield func(*segments.Message, error) bool) {
+		if len(digests) == 0 || original.Object == "" { // all its messages may be erased
+			return
+		}
+		aborted, err := e.version.AbortedOf(ctx, original)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		file, err := e.topic.OpenSegment(ctx, original)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		for m, err := range file.MessagesOf(ctx, digests) {
+			if err == nil && aborted.Hides(m.Kind, m.Txn) {
+				continue
+			}
+			if !yield(&m, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// searchDeletes looks in the log for the deletes with some ids, and calls found for each with its key and with what waits for it. It
+// removes those ids. The search ends at a segment whose changes are all older than the ids.
+func (e *earlier) searchDeletes(ctx context.Context, waiting map[segments.ChangeID][]*fill, found func(*key, []*fill)) error {
+	if len(waiting) == 0 {
+		return nil
+	}
+	if err := e.open(ctx); err != nil {
+		return err
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		if segment.Info.Counts.Tombstones == 0 {
+			continue
+		}
+		file, err := e.topic.OpenSegment(ctx, segment)
+		if err != nil {
+			return err
+		}
+		var newest segments.ChangeID
+		for rows, err := range file.ScanAll(ctx, segments.Headers) {
+			if err != nil {
+				return err
+			}
+			for i := range rows.Len() {
+				m := rows.Message(i)
+				if m.Change.Compare(newest) > 0 {
+					newest = m.Change
+				}
+				if fills := waiting[m.Change]; fills != nil && m.Kind == segments.KindTombstone {
+					found(e.key(m.Key), fills)
+					delete(waiting, m.Change)
+				}
+			}
+		}
+		hasNoIDs := newest == segments.ChangeID{} // as with snapshot rows and nulls
+		mayBeEarlier := false
+		for id := range waiting {
+			mayBeEarlier = mayBeEarlier || hasNoIDs || newest.Compare(id) >= 0
+		}
+		if !mayBeEarlier {
+			return nil
+		}
+	}
+	return nil
+}

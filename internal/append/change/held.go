@@ -1,0 +1,220 @@
+package change
+
+import (
+	"context"
+	"iter"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/value/partial"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// needs are the reasons why the rows of a segment can depend on what their keys hold.
+type needs struct {
+	// Under order=event_time, a delete of a change stream would lose without a time. It gets that of its row: a later one, such as
+	// that of its record, would also beat the next insert.
+	timesDeletes bool
+
+	// Under fold=partial, a field that an event lacks would keep its older value. So the older row is deleted first.
+	removesFields bool
+
+	// Under that fold, a message that is merged into a marked row becomes marked.
+	passesMarks bool
+
+	// A snapshot repairs nothing if its rows lose against the stored ones.
+	checksSnapshot bool
+}
+
+func (n needs) isNone() bool { return n == needs{} }
+
+// held follows what some keys hold while the rows of a segment are applied to them, under the fold of the topic.
+type held struct {
+	needs
+	earlier *earlier
+	rule    fold.Rule
+
+	byKey  map[string]*holding
+	wanted []*key // whose stored rows are needed, in the order of the segment, which keeps neighbours in one lookup
+
+	hasTimedDelete map[string]bool            // as the last message of the key: the null after it says no more
+	untimed        map[segments.Position]bool // deletes that get a time
+
+	hasKeptRows bool // a row of a snapshot has lost
+	mayShowMark bool // a marked row is hidden only by a transaction that may still be aborted
+}
+
+// holding is what one key holds.
+type holding struct {
+	fold.Row
+	*message // has the value if the fold merges; nil if the key is deleted
+	txn      segments.Null[segments.TxnID]
+
+	hasNewMark bool // it is a marked row of the segment
+}
+
+func newHeld(e *earlier, rule fold.Rule, n needs) *held {
+	return &held{
+		needs: n, earlier: e, rule: rule, byKey: make(map[string]*holding),
+		hasTimedDelete: make(map[string]bool), untimed: make(map[segments.Position]bool),
+	}
+}
+
+func (h *held) isEmpty() bool { return len(h.wanted) == 0 }
+
+func isUntimedDelete(row *appender.Row) bool {
+	return row.Kind == segments.KindTombstone && row.IsChange && !row.EventTime.Valid
+}
+
+// findTimedDeletes comes before the first pass. A segment can begin between a delete event and its null, so it asks the log about
+// the keys whose first row in the segment is a delete without a time.
+func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Row, error], isAborted func(*appender.Row) bool) error {
+	var keys []*key
+	isSeen := make(map[segments.Digest]bool)
+	for row, err := range rows {
+		if err != nil {
+			return err
+		}
+		if row.Key == nil || isAborted(row) {
+			continue
+		}
+		digest := h.earlier.topic.Hasher().Digest(row.Key)
+		if !isSeen[digest] && isUntimedDelete(row) {
+			keys = append(keys, h.earlier.key(row.Key))
+		}
+		isSeen[digest] = true
+	}
+	deleted, err := h.earlier.endWithTimedDelete(ctx, keys)
+	for _, k := range deleted {
+		h.hasTimedDelete[k.text] = true
+	}
+	return err
+}
+
+// index takes the next row of the first pass, which has a key and is not aborted.
+func (h *held) index(row *appender.Row) {
+	deletes := row.Kind == segments.KindTombstone
+	if h.timesDeletes {
+		if isUntimedDelete(row) && !h.hasTimedDelete[string(row.Key)] {
+			h.untimed[row.Position] = true
+			h.want(row.Key)
+		}
+		if deletes && (row.EventTime.Valid || row.IsChange) {
+			h.hasTimedDelete[string(row.Key)] = true
+		} else {
+			delete(h.hasTimedDelete, string(row.Key))
+		}
+	}
+	isOverwrite := h.removesFields && row.Event != format.NoEvent
+	isCheckedRow := h.checksSnapshot && isSnapshotRow(row.IsChange, row.Event)
+	mayLoseMarked := h.rule.Keeps() && row.Omission != nil
+	if !deletes && (isOverwrite || h.passesMarks || isCheckedRow || mayLoseMarked) {
+		h.want(row.Key)
+	}
+}
+
+func (h *held) want(text []byte) {
+	if h.byKey[string(text)] == nil {
+		k := h.earlier.key(text)
+		h.byKey[k.text] = newHolding()
+		h.wanted = append(h.wanted, k)
+	}
+}
+
+func newHolding() *holding { return &holding{Row: fold.RowOf(new(fold.NoValue()))} }
+
+// load begins with what the topic has.
+func (h *held) load(ctx context.Context) error {
+	if err := h.earlier.lookUp(ctx, h.wanted); err != nil {
+		return err
+	}
+	for _, k := range h.wanted {
+		if m := k.winner; m != nil {
+			m.readers++
+			*h.byKey[k.text] = holding{Row: fold.Row{Event: m.time, Deletes: m.deletes}, message: m, txn: k.winnerTxn}
+		}
+	}
+	return nil
+}
+
+// apply takes the next row of the second pass, which is not aborted, and may change it. It returns a delete that must be stored
+// before the row, or nil.
+func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
+	m := &row.Message
+	if m.Key == nil {
+		return nil, nil
+	}
+	was := h.byKey[string(m.Key)]
+	if was == nil && m.Exactness == segments.Exact {
+		return nil, nil
+	}
+	if was == nil {
+		was = newHolding()
+		h.byKey[string(m.Key)] = was
+	}
+	if h.untimed[m.Position] {
+		fold.SetRank(m, was.Event)
+	}
+	effect, value := h.rule.Next(was.Row, fold.RowOf(m)), m.Value
+	if effect == fold.Keep {
+		h.hasKeptRows = h.hasKeptRows || (h.checksSnapshot && isSnapshotRow(row.IsChange, row.Event))
+		h.mayShowMark = h.mayShowMark || (m.Exactness != segments.Exact && mayAbortAlone(was.txn, m.Txn))
+		return nil, nil
+	}
+	if effect == fold.Merge {
+		if value, deleted, err = h.merge(was, row); err != nil {
+			return nil, err
+		}
+	}
+	h.mayShowMark = h.mayShowMark || (was.hasNewMark && mayAbortAlone(m.Txn, was.txn))
+	if was.message != nil {
+		h.earlier.values.release(was.message)
+	}
+	*was = holding{Row: fold.RowOf(m), txn: m.Txn, hasNewMark: m.Exactness != segments.Exact}
+	if h.rule.Merges() && !was.Deletes {
+		was.message = &message{exactness: m.Exactness, readers: 1}
+		was.value, err = h.earlier.values.keep(value)
+	}
+	return deleted, err
+}
+
+// mayAbortAlone reports whether the transaction of one message can be aborted while another message stays.
+func mayAbortAlone(txn, other segments.Null[segments.TxnID]) bool { return txn.Valid && txn != other }
+
+// merge returns the value that a key holds after a row that the fold would merge. An event must leave only its own fields. It
+// gets a delete before it, in its entry. If the input has fixed the positions in that entry, the other fields become null instead.
+func (h *held) merge(was *holding, row *appender.Row) (value []byte, deleted *segments.Message, err error) {
+	m := &row.Message
+	older := segments.Message{Key: m.Key}
+	if older.Value, err = h.earlier.values.read(was.value); err != nil {
+		return nil, nil, err
+	}
+	keepsFields := len(h.rule.Overwrite(&older, m)) > 1
+	switch {
+	case !keepsFields:
+		return m.Value, nil, nil
+	case row.Event == format.NoEvent:
+		m.Exactness = max(m.Exactness, was.exactness)
+		return fold.Merged(older.Value, m.Value), nil, nil
+	case !row.HasOwnEntry:
+		m.Value = partial.WithNulls(older.Value, m.Value)
+		return m.Value, nil, nil
+	}
+	m.BatchSize = 2
+	deleted = new(*m)
+	deleted.Position.Batch, deleted.Kind, deleted.Value = 0, segments.KindTombstone, nil
+	deleted.Change, deleted.Exactness = segments.ChangeID{}, segments.Exact // the database has made no delete
+	m.Position.Batch, m.Sequence = 1, segments.Null[int64]{}                // with the same sequence it would be a duplicate
+	return m.Value, deleted, nil
+}
+
+// mayShowMarks reports, after the last row, whether the table may show a marked row of the segment.
+func (h *held) mayShowMarks() bool {
+	for _, now := range h.byKey {
+		if now.hasNewMark {
+			return true
+		}
+	}
+	return h.mayShowMark
+}

@@ -1,5 +1,0 @@
-package partial
-
-import "github.com/ledgerfold/ledgerfold/internal/test/tier"
-
-func init() { tier.FixSeed() }

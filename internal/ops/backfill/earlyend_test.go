@@ -1,0 +1,85 @@
+package backfill_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+)
+
+// event returns a change event of Debezium.
+func event(op string, lsn, id int, doc string) string {
+	const layout = `{"key":{"id":%d},"value":{"op":%q,"after":{"id":%[1]d,"doc":%[3]q},"source":{"ts_ms":%d,"lsn":%[4]d}}}`
+	return fmt.Sprintf(layout, id, op, doc, lsn)
+}
+
+const truncate = `{"key":null,"value":{"op":"t","source":{"ts_ms":2,"lsn":2}}}`
+
+// In each case the first split has one message, and the second cannot be imported by itself.
+func TestABackfillEndsBeforeASplitThatNeedsTheEarlierOnes(t *testing.T) {
+	events := source.Options{Format: format.Settings{Name: format.Debezium}}
+	changed := files(`{"id":1}`, `{"id":2}`, `{"id":3}`)
+	changed[1].err = source.ErrSplitChanged
+
+	for name, c := range map[string]struct {
+		options source.Options
+		parts   []part
+	}{
+		"a TRUNCATE": {events, files(event("c", 1, 1, "A"), truncate, event("c", 3, 2, "B"))},
+		"an unsent column": {
+			events,
+			files(event("c", 1, 1, "A"), event("u", 2, 1, "__debezium_unavailable_value"), event("c", 3, 2, "B")),
+		},
+		"a changed file": {source.Options{Format: byID}, changed},
+		"too many rejects in all": {
+			source.Options{Format: byID, Rejects: "rejects", MaxRejects: 1},
+			files(`{"id":1} {"no":1}`, `{"id":2} {"no":2}`, `{"id":3}`),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, c.parts)
+			f.match.Options = c.options
+			f.newPlan(2)
+			if r := f.complete(); r.Messages != 1 || r.Cut == "" || len(f.Originals()) != 1 {
+				t.Fatalf("got %+v", r)
+			}
+			f.sync()
+			f.wantSameAsImport()
+		})
+	}
+}
+
+// The first split has no event time, so each later one fixes the unit by itself.
+func TestSplitsAreJoinedOnlyIfTheyHaveReadTimesInTheSameUnit(t *testing.T) {
+	for last, want := range map[string]int64{`{"id":3,"at":1772582401}`: 3, `{"id":3,"at":1772582401000}`: 2} {
+		f := newFixture(t, files(`{"id":1,"at":null}`, `{"id":2,"at":1772582400}`, last))
+		f.match.Options.Format.EventTime = "at"
+		f.newPlan(1)
+		if r := f.complete(); r.Messages != want || (r.Cut == "") != (want == 3) {
+			t.Errorf("with %s: got %+v", last, r)
+		}
+		f.sync()
+		f.wantSameAsImport()
+	}
+}
+
+func TestRejectsWithinTheLimitAreCountedAndEndNothing(t *testing.T) {
+	f := newFixture(t, files(`{"id":1} {"no":1}`, `{"id":2} {"no":2}`))
+	f.match.Options.Rejects, f.match.Options.MaxRejects = "rejects", 2
+	f.newPlan(2)
+	if got, want := f.complete(), (backfill.Result{Messages: 2, Rejected: 2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestASourceWhoseFirstSplitNeedsEarlierRecordsCannotBeBackfilled(t *testing.T) {
+	f := newFixture(t, files(truncate))
+	f.match.Options.Format = format.Settings{Name: format.Debezium}
+	_, err := backfill.New(t.Context(), f.Topic.Topic, f.env, f.match, 1)
+	if _, ok := errors.AsType[*source.UsageError](err); !ok {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,7 @@
+package lag
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+func init() { tier.Economize() }

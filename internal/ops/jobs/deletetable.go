@@ -1,0 +1,75 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/publish"
+)
+
+// Table is a table of a topic.
+type Table struct {
+	Address     string
+	IsInCatalog bool
+	folder      objstore.Store // nil unless it was found to be the topic's own
+}
+
+// TablesOf returns the tables that a topic has, as far as they can be reached.
+func (j *Runner) TablesOf(ctx context.Context, t *manifest.Topic) (tables []Table, _ error) {
+	places, err := TablePlaces(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range places {
+		table := Table{Address: j.PlaceAddress(t.Name(), p), IsInCatalog: p.Catalog != ""}
+		if table.IsInCatalog {
+			tables = append(tables, table)
+			continue
+		}
+		found, err := j.checkTable(ctx, t, p, table.Address, publish.CheckSizes, tablePatience, make(health.DeltaSchemas))
+		if err == nil && !found.Rows.Valid && len(found.Damage) == 0 && !found.IsOtherHistory {
+			continue
+		}
+		isOwn := err == nil && !found.IsOtherHistory && (found.Rows.Valid || p.Address == "")
+		if isOwn {
+			table.folder, _ = j.openTableFolder(ctx, t.Objects(), p.Kind, t.Name(), p.Address) // the check has opened it
+		}
+		tables = append(tables, table)
+	}
+	return tables, ctx.Err()
+}
+
+// CanDelete reports whether the table is in a folder, and is certainly that of its topic.
+func (t Table) CanDelete() bool { return t.folder != nil }
+
+// Delete deletes all objects of a table for which CanDelete holds. Its log goes last, so that a second call still recognizes it.
+func (t Table) Delete(ctx context.Context) error {
+	var data, log []string
+	for e, err := range t.folder.List(ctx, "", "") {
+		if err != nil {
+			return err
+		}
+		if strings.HasPrefix(e.Key, "_delta_log/") || strings.HasPrefix(e.Key, "metadata/") {
+			log = append(log, e.Key)
+		} else {
+			data = append(data, e.Key)
+		}
+	}
+	for _, keys := range [][]string{data, log} {
+		var deletes errgroup.Group
+		deletes.SetLimit(16)
+		for _, key := range keys {
+			deletes.Go(func() error { return t.folder.Delete(ctx, key) })
+		}
+		if err := deletes.Wait(); err != nil {
+			return fmt.Errorf("delete the table %s: %w", t.Address, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package pipeline_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestAnErasureNeedsBothKeysAfterTheKeyHasChanged(t *testing.T) {
+	for _, change := range []string{"resync", "reset-reading"} {
+		w := newWorld(t, "")
+		w.reads("from: s3://in/t/, key: id")
+		w.put("t/1.csv", "I,a,first I,b,second")
+		w.Sync("t:synced")
+		if change == "resync" {
+			w.reads("from: s3://in/t/, key: n")
+			w.resync("")
+		} else {
+			w.reads("from: s3://in/t/, key: n, reset-reading: true")
+			w.put("t/2.csv", "I,a,first")
+			w.Sync("t:synced")
+		}
+		w.reads("from: s3://in/t/, key: n, drop: [Op]")
+		w.resync("delete") // a later resync does not forget the change
+
+		r, err := w.Runner.Erase(w.Context(), w.Topic("t"), [][]byte{[]byte("first")}, jobs.EraseOptions{})
+		if !errors.Is(err, erase.ErrHeld) || r.State != erase.Waiting || !strings.Contains(r.Held[0].Command, "--both-keys") {
+			t.Fatalf("%s: got %+v, %v", change, r, err)
+		}
+		w.Has("t", "b=second")
+		r, err = w.Runner.Erase(w.Context(), w.Topic("t"), [][]byte{[]byte("first"), []byte("a")}, jobs.EraseOptions{BothKeys: true})
+		w.Must(err)
+		w.Equal("the state", r.State, erase.Erased)
+	}
+}
+
+func TestAResyncThatKeepsTheKeysDoesNotHoldUpAnErasure(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id")
+	w.put("t/1.csv", "I,a,1 I,b,1 D,b,1")
+	w.Sync("t:synced")
+	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
+	w.resync("")
+	w.erase("a")
+	w.Has("t", "")
+}
+
+func TestARowWhoseNewKeyWasErasedForAnotherRowIsADoubt(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id")
+	w.put("t/1.csv", "I,1,7 I,2,1 I,3,8")
+	w.Sync("t:synced")
+	w.erase("1")
+	w.reads("from: s3://in/t/, key: n")
+	w.resync("")
+	w.Has("t", "3=8")
+	w.doubts(manifest.DoubtErasedRows)
+
+	w.put("t/2.csv", "U,2,1")
+	w.Sync("t:synced")
+	w.acknowledge("t")
+	w.resync("")
+	w.Has("t", "2=1 3=8")
+	w.doubts()
+}
+
+func TestAnErasureNeedsBothKeysAfterACycleHasReplacedTheRows(t *testing.T) {
+	const before = `{"key":{"id":"a"},"value":{"op":"r","after":{"id":"a","n":1},"source":{"table":"t","ts_ms":5}}}` + "\n"
+	const after = `{"key":{"k":7},"value":{"op":"r","after":{"k":7,"id":"a","n":1},"source":{"table":"t","ts_ms":6}}}` + "\n"
+	for _, arrival := range []string{"together", "in turn"} {
+		w := newWorld(t, "")
+		w.reads("from: s3://in/t/, format: debezium, on-key-change: replace")
+		w.putText("t/1.json", before)
+		if arrival == "in turn" {
+			w.Sync("t:synced")
+		}
+		w.putText("t/2.json", after)
+		w.Sync("t:synced")
+		w.Sync("t:up_to_date")
+		w.Has("t", "a=1")
+		_, err := w.Runner.Erase(w.Context(), w.Topic("t"), [][]byte{[]byte(`{"k":7}`)}, jobs.EraseOptions{})
+		if !errors.Is(err, erase.ErrHeld) {
+			t.Errorf("%s: got %v, want %v", arrival, err, erase.ErrHeld)
+		}
+	}
+}

@@ -1,0 +1,7 @@
+package repair
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+func init() { tier.Economize() }

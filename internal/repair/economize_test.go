@@ -1,5 +1,0 @@
-package repair
-
-import "github.com/ledgerfold/ledgerfold/internal/test/tier"
-
-func init() { tier.Economize() }

@@ -1,5 +1,0 @@
-package lag
-
-import "github.com/ledgerfold/ledgerfold/internal/test/tier"
-
-func init() { tier.Economize() }

@@ -1,0 +1,7 @@
+package partial
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+func init() { tier.FixSeed() }
