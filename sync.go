@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // ErrSyncFile says that the file of a sync is wrong. The error names each line.
@@ -57,6 +59,7 @@ type Synced = pipeline.Result
 func Sync(ctx context.Context, file string, o SyncOptions) ([]Synced, error) {
 	f, s, err := o.open(ctx, file)
 	if err != nil {
+		o.raiseFileAlarm(ctx, file, nil, err)
 		return nil, err
 	}
 	return s.sync(ctx, f, o)
@@ -82,9 +85,22 @@ func (o SyncOptions) open(ctx context.Context, file string) (*pipeline.File, *St
 func (s *Store) Sync(ctx context.Context, file string, o SyncOptions) ([]Synced, error) {
 	f, err := o.read(ctx, file)
 	if err != nil {
+		o.raiseFileAlarm(ctx, file, s, err)
 		return nil, err
 	}
 	return s.sync(ctx, f, o)
+}
+
+// raiseFileAlarm notifies of a sync file that has a mistake. s is nil if the store is not known.
+func (o SyncOptions) raiseFileAlarm(ctx context.Context, file string, s *Store, err error) {
+	if o.DryRun || o.Text != nil || o.Getenv != nil || !errors.Is(err, ErrSyncFile) {
+		return
+	}
+	env := pipeline.Env{Jobs: &jobs.Runner{Log: o.Log}, Topics: manifest.Env{Now: time.Now}}
+	if s != nil {
+		env.Store, env.Jobs.Address = s.objects, s.runner.Address
+	}
+	pipeline.RaiseFileAlarm(ctx, file, env)
 }
 
 func (o SyncOptions) read(ctx context.Context, file string) (*pipeline.File, error) {

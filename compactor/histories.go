@@ -218,7 +218,7 @@ func (m *merger) read(ctx context.Context, at int) error {
 			reads = append(reads, s.reads(rows[i], m.policy.ReadBytes)...)
 		}
 	}
-	for p, err := range messages(ctx, reads, m.policy.Parallel, segments.Copies{}) {
+	for p, err := range messages(ctx, reads, m.policy.Parallel, m.processMemory(), segments.Copies{}) {
 		if err != nil {
 			return err
 		}

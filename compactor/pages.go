@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -76,13 +76,18 @@ func inParts(ctx context.Context, sources []*source, r segments.DigestRange, pol
 	return nil
 }
 
+// handedOver returns the pages that an import of this process has made for the source.
+func (s *source) handedOver() (_ keypages.Pages, ok bool) {
+	return s.topic.Env().Pages.Find(&s.segment.Info)
+}
+
 // complete gives an open source the pages of a range of digests, if its index lacks them. A join reads those of all sources at once,
 // so it puts what it has to make into a store.
 func (s *source) complete(ctx context.Context, store *keypages.Store, r segments.DigestRange, policy Policy) (err error) {
 	if !s.segment.Info.Index.HasNoPages {
 		return nil
 	}
-	if pages, ok := keypages.From(ctx).Find(&s.segment.Info); ok {
+	if pages, ok := s.handedOver(); ok {
 		s.paged, err = s.file.WithIndex(ctx, pages.Source, pages.Info)
 		return err
 	}

@@ -235,7 +235,7 @@ func (r *rolling) readWhole(ctx context.Context, s *manifest.Segment) error {
 func (r *rolling) write(ctx context.Context, old []*manifest.Segment, sizes []segmentSize) (one manifest.Rewrite, err error) {
 	sources := make([]*source, 0, len(old))
 	for _, s := range withRows(slices.Clone(old)) {
-		sources = append(sources, &source{segment: s, file: r.files[s.Object]})
+		sources = append(sources, &source{topic: r.topic, segment: s, file: r.files[s.Object]})
 	}
 	err = eachSource(ctx, sources, func(ctx context.Context, from *source) (err error) {
 		if from.file == nil {

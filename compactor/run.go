@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
-	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/topic/preview"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -25,6 +25,9 @@ type Job struct {
 
 	// ChecksOrder is for the backfills of this module. It makes NewPlan return a plan whose resolve tasks set TaskOutcome.HasOlderRows.
 	ChecksOrder bool
+
+	// Preview is for the jobs of this module. It gets the segments that the run is about to commit, and can be nil.
+	Preview *preview.Channel
 
 	// MaxTries is how often in a row a run may lose against other writers before it
 	// gives up. 0: 5.
@@ -381,7 +384,7 @@ func (w *worker) writeAll(ctx context.Context, ranges []segments.Range, write ra
 		}
 		all.join(one)
 	}
-	preview.Offer(ctx, all.Segments)
+	w.job.Preview.Offer(all.Segments)
 	return all, nil
 }
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
-	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -100,7 +100,7 @@ type wholeIndex struct {
 }
 
 func (sh *shuffle) readIndex(ctx context.Context, s *source) wholeIndex {
-	if _, isHandedOver := keypages.From(ctx).Find(&s.segment.Info); s.segment.Info.Index.HasNoPages && !isHandedOver {
+	if _, isHandedOver := s.handedOver(); s.segment.Info.Index.HasNoPages && !isHandedOver {
 		pages, err := s.file.SortKeys(ctx)
 		if err != nil {
 			return wholeIndex{err: s.failed(err)}

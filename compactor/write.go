@@ -2,6 +2,7 @@ package compactor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -294,7 +295,7 @@ type picked struct {
 
 // messages yields the rows of reads in order. A message is valid until the next one. As
 // many large reads as parallel says run ahead, beside the one that is used. They make batches if copies allows that.
-func messages(ctx context.Context, list []read, parallel int, copies segments.Copies) iter.Seq2[picked, error] {
+func messages(ctx context.Context, list []read, parallel int, memory limits.Memory, copies segments.Copies) iter.Seq2[picked, error] {
 	type result struct {
 		from  *source
 		picks *segments.Picks
@@ -303,7 +304,6 @@ func messages(ctx context.Context, list []read, parallel int, copies segments.Co
 	}
 	used := make(chan *segments.Picks, parallel+1) // of large reads: their memory is used again
 	most := smallReads * (parallel + 1)
-	memory := limits.MemoryOf(ctx)
 	share := func(r read) int64 {
 		if memory.IsLarge(r.largest) {
 			return int64(most) // it runs alone
@@ -391,20 +391,22 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	if s.covers.IsEmpty() {
 		return nil, 0, nil
 	}
-	if limits.MemoryOf(ctx) == 0 {
-		ctx = limits.WithMemory(ctx, w.policy.Memory)
-	}
 	o := &output{worker: w, shape: s, limit: segmentsize.Limit{Bytes: s.bytes}}
 	if s.bytes == w.m.Settings.SegmentBytes {
 		o.limit = segmentsize.For(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
 	}
 	o.puts, ctx = errgroup.WithContext(ctx)
 	o.puts.SetLimit(1) // a segment is put while the next one is filled
-	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, o.copies()))
+	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, w.processMemory(), o.copies()))
 	if putErr := o.puts.Wait(); putErr != nil {
 		return nil, 0, putErr // it is the cause of err
 	}
 	return o.list, o.rows, err
+}
+
+// processMemory returns the limit by which values count as large.
+func (w *worker) processMemory() limits.Memory {
+	return limits.Memory(cmp.Or(w.topic.Env().MaxMemory, w.policy.Memory))
 }
 
 // copies says whether rows can be copied by columns. A batch goes into a segment whole, so it must be a small part of one.
@@ -419,7 +421,7 @@ func (o *output) copies() segments.Copies {
 func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error {
 	rest := o.covers
 	var last segments.Position // entry of the row before
-	w, memory := o.newWriter(), limits.MemoryOf(ctx)
+	w, memory := o.newWriter(), o.processMemory()
 	for m, err := range rows {
 		if err != nil {
 			return err

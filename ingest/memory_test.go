@@ -52,7 +52,16 @@ type limitedTopic struct {
 func newLimitedTopic(t *testing.T) *limitedTopic { return &limitedTopic{Topic: testtopic.New(t), t: t} }
 
 func (l *limitedTopic) run(limit int64, text string, s ingest.Settings) (ingest.Result, error) {
-	return ingest.Run(limits.WithMemory(l.t.Context(), limit), l.Topic.Topic, strings.NewReader(text), s)
+	return ingest.Run(l.t.Context(), l.within(limit), strings.NewReader(text), s)
+}
+
+// within opens the topic in a process with a memory limit.
+func (l *limitedTopic) within(limit int64) *manifest.Topic {
+	env := l.Env()
+	env.MaxMemory = limit
+	topic, err := manifest.Open(l.t.Context(), l.Objects(), l.Name(), env)
+	l.Must(err)
+	return topic
 }
 
 func (l *limitedTopic) reject(_ context.Context, list []segments.Message) error {
@@ -214,8 +223,8 @@ func TestEachLargeValueGetsASegmentOfItsOwn(t *testing.T) {
 	for i := range 3 {
 		fmt.Fprintf(&text, "{\"id\":%d,\"v\":%q}\n", i, strings.Repeat("x", 9<<20))
 	}
-	topic := testtopic.New(t).Topic
-	_, err := ingest.Run(limits.WithMemory(t.Context(), 128<<20), topic, strings.NewReader(text.String()), ingest.Settings{Format: format.Settings{Key: "id"}})
+	topic := newLimitedTopic(t).within(128 << 20)
+	_, err := ingest.Run(t.Context(), topic, strings.NewReader(text.String()), ingest.Settings{Format: format.Settings{Key: "id"}})
 	if err != nil {
 		t.Fatal(err)
 	}

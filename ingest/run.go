@@ -165,7 +165,13 @@ func Run(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings) (Resu
 	if err := s.Validate(); err != nil {
 		return Result{}, fmt.Errorf("settings of ingest: %w", err)
 	}
-	return run(ctx, t, s, s.Format.Unit(), nil, batchOpener(ctx, in, s), nil)
+	return run(ctx, t, s, s.Format.Unit(), nil, batchOpener(ctx, in, s.withinMemoryOf(t)), nil)
+}
+
+// withinMemoryOf returns the settings with the memory limit of a topic's environment.
+func (s Settings) withinMemoryOf(t *manifest.Topic) Settings {
+	s.Format.Memory = limits.Memory(t.Env().MaxMemory)
+	return s
 }
 
 // openFunc opens an input for a version of a topic.
@@ -184,7 +190,6 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 			s.Format.BinaryColumns = types.BinaryFields(jsonvalue.BinarySuffix)
 		}
 		s.Format.Interrupt = orInterrupt(s.Format.Interrupt, func(int64) error { return ctx.Err() })
-		s.Format.Memory = limits.MemoryOf(ctx)
 		return format.Open(in, s.Format)
 	}
 }

@@ -71,7 +71,7 @@ func runAlone(ctx context.Context, t *manifest.Topic, input Input, search *curso
 		return Result{}, err
 	}
 	defer in.Close()
-	return run(ctx, t, s, s.Format.Unit(), search, batchOpener(ctx, in, s), closing)
+	return run(ctx, t, s, s.Format.Unit(), search, batchOpener(ctx, in, s.withinMemoryOf(t)), closing)
 }
 
 // open opens an input whose settings are valid.

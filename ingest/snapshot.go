@@ -160,7 +160,7 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		return fmt.Errorf("%w for a snapshot: %s is a log", ErrFormat, settings.Format.Name)
 	}
 	settings.Format.IsSnapshot = true
-	records, err := opener(ctx, in, settings)(m)
+	records, err := opener(ctx, in, settings.withinMemoryOf(s.topic))(m)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		}
 	}
 	const reportEvery = 4096
-	memory := limits.MemoryOf(ctx)
+	memory := limits.Memory(s.topic.Env().MaxMemory)
 	var rec format.Record
 	n := 0
 	for err = records.Next(&rec); err != io.EOF; err = records.Next(&rec) {

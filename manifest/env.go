@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/oklog/ulid/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 )
 
 // Env is how a topic's writers get the time, ids and pauses. The zero value is
@@ -39,6 +41,13 @@ type Env struct {
 	// RecentFor is how long Topic.Recent returns a version without asking the store. 0: it always asks. It is for
 	// a program that runs several jobs in a row, each of which may then miss what others have just committed.
 	RecentFor time.Duration
+
+	// MaxMemory is the memory limit of the whole process in bytes, also if several jobs share it. Jobs on the topic refuse a record
+	// that cannot fit, and take large values one at a time. 0 is no limit.
+	MaxMemory int64
+
+	// Pages is for the jobs of this module. It passes key indexes from an import to the compaction that follows, and can be nil.
+	Pages *keypages.Handover
 }
 
 // withDefaults is e without nil fields.
@@ -110,6 +119,9 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 // Now is the time at which the topic's writers work.
 func (t *Topic) Now() time.Time { return t.env.Now() }
+
+// Env returns the environment that the topic was opened with, with its defaults.
+func (t *Topic) Env() Env { return t.env }
 
 // NewCommitID makes an id for one attempt to change the topic.
 func (t *Topic) NewCommitID() CommitID { return CommitID(t.env.NewID()) }

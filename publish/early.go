@@ -22,6 +22,9 @@ type Overlap struct {
 	// error ends Run, and is returned as it is.
 	Meanwhile func() error
 
+	// Preview is for the jobs of this module. It is that of the compaction in Meanwhile.
+	Preview *preview.Channel
+
 	// Later runs work that no result depends on: it withdraws the announcement, and leaves the witness of a commit. It
 	// may run it in the background, but must wait for it before the next job on the topic. Nil runs it at once.
 	Later func(work func())
@@ -64,13 +67,13 @@ func readEarly(ctx context.Context, a *announcement, o Options) (*earlyRead, err
 			return
 		}
 		early = &earlyRead{snapshot: snapshot, after: max(existed, announced), id: runID(unique, snapshot.Version+1)}
-		early.draft(drafting, a.topic, o, preview.Await(ctx))
+		early.draft(drafting, a.topic, o, o.Overlap.Preview.Await())
 	})
 	err := o.Overlap.Meanwhile()
 	if err != nil {
 		stopDrafts()
 	}
-	preview.Offer(ctx, nil) // in case the compaction has offered nothing
+	o.Overlap.Preview.Offer(nil) // in case the compaction has offered nothing
 	reading.Wait()
 	return early, err
 }

@@ -126,8 +126,7 @@ const batchBytes, runRows = 1 << 20, 1024
 
 // checkMemory refuses a segment that has a value which cannot be read within the memory limit, because an import with more
 // memory has added it. The size of such a value is that by which its block exceeds the setting.
-func checkMemory(ctx context.Context, from *segments.File, missing *roaring.Bitmap, blockBytes int64) error {
-	memory := limits.MemoryOf(ctx)
+func checkMemory(memory limits.Memory, from *segments.File, missing *roaring.Bitmap, blockBytes int64) error {
 	for _, b := range from.Blocks() {
 		size := b.Decoded
 		if b.IsShredded { // as columns and as JSON
@@ -146,7 +145,7 @@ func checkMemory(ctx context.Context, from *segments.File, missing *roaring.Bitm
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
 // of the next rows.
 func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to *batchWriter) (*columns.Schema, error) {
-	if err := checkMemory(ctx, from, missing, r.m.Settings.BatchBytes); err != nil {
+	if err := checkMemory(limits.Memory(r.topic.Env().MaxMemory), from, missing, r.m.Settings.BatchBytes); err != nil {
 		return nil, err
 	}
 	live := roaring.New()

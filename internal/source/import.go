@@ -242,7 +242,7 @@ func (j *Job) BeginEmpty(ctx context.Context) (*Import, error) {
 		return nil, err
 	}
 	empty := manifest.NewTopic{Name: "not-created-yet", Settings: defaults, Set: j.Env.NewSettings}
-	topic, err := manifest.Create(ctx, new(mem.Store), empty, manifest.Env{Now: j.Env.Topics.Now})
+	topic, err := manifest.Create(ctx, new(mem.Store), empty, manifest.Env{Now: j.Env.Topics.Now, MaxMemory: j.Env.Topics.MaxMemory})
 	if err != nil {
 		return nil, err
 	}

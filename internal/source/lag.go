@@ -19,6 +19,9 @@ type Lag struct {
 
 	Retained int64 // bytes of WAL that a replication slot keeps in Postgres; 0: none, or unknown
 
+	// Slot is the SlotID of that slot, and FormerSlot the one that it had before pg_upgrade. Both are empty without an upgrade.
+	Slot, FormerSlot string
+
 	Oldest time.Time // of these records or files; zero: unknown
 }
 

@@ -116,7 +116,7 @@ func (t *Import) FormatFor(ctx context.Context, given format.Settings, w reading
 			WithHint("add {registry %s}", shell.Quote(w.Registry))
 	}
 	f = w.In(given)
-	f.Memory = limits.MemoryOf(ctx)
+	f.Memory = limits.Memory(t.Env.Topics.MaxMemory)
 	f.MayBeUTF8 = f.Encoding != given.Encoding
 	f.MayHaveDecimalPoints = given.DecimalMark == "" && f.DecimalMark == "comma"
 	f.BytesByContent, f.NoNullKeys = t.Saved.Late, !t.Saved.Late

@@ -16,6 +16,8 @@ type Shared struct {
 	// OpenBucket opens a bucket with inputs. Nil takes credentials from the environment.
 	OpenBucket func(ctx context.Context, address string) (objstore.Store, error)
 
+	MaxMemory int64 // see manifest.Env
+
 	results sync.Map // of func() (any, error), by key
 
 	mu      sync.Mutex

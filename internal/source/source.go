@@ -147,9 +147,21 @@ type Subscriber interface {
 
 // Unsubscriber is a Driver whose sources share what makes their system keep records.
 type Unsubscriber interface {
-	// Unsubscribe removes that, and returns its name. topic may be empty, or not exist.
-	Unsubscribe(ctx context.Context, job *Job, topic string) (name string, _ error)
+	// Unsubscribe removes that, and returns its name. topic may be empty, or not exist. It calls approve once it has looked at the
+	// server, also if there is nothing to remove, and stops at its error.
+	Unsubscribe(ctx context.Context, job *Job, topic string, approve func(Slot) error) (name string, _ error)
 }
+
+// Slot is what an Unsubscriber has found.
+type Slot struct {
+	ID, Name string // see SlotID
+
+	// HasOtherReader says that it exists, and that this store has not left it at its position.
+	HasOtherReader bool
+}
+
+// SlotID identifies a replication slot among all servers, also if its server gets another address.
+func SlotID(system, name string) string { return system + "/" + name }
 
 // Backlog is what a topic lacks of a source.
 type Backlog struct {

@@ -85,6 +85,7 @@ func (e unfitError) Error() string {
 }
 
 func (e unfitError) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
 	return errors.Is(ErrUnfit, target) || errors.Is(objstore.ErrInvalid, target)
 }
 

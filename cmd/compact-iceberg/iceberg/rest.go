@@ -272,7 +272,10 @@ func addedSnapshot(updates []table.Update) (id int64, found bool) {
 // of the commit, and reads the table again.
 type overtaken struct{ error }
 
-func (overtaken) Is(target error) bool { return errors.Is(delta.ErrOvertaken, target) }
+func (overtaken) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
+	return errors.Is(delta.ErrOvertaken, target)
+}
 
 // classified adds to an error of a catalog what callers can do about it.
 func classified(err error) error {

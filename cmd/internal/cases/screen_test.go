@@ -228,7 +228,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 
 	write("2.csv", "id\n2,too many\n")
 	sync(true, "topic: t, history: true")
-	run(true, "t_history is failing", "status", "t_history", "--check")
+	run(true, "has failed: t is failing", "status", "t_history", "--check")
 	run(true, "run `compact repair t`, because", "repair", "t_history")
 	write("2.csv", "id\n2\n")
 	run(false, "", "repair", "t")

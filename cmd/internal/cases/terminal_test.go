@@ -114,7 +114,7 @@ func TestAProgressBarLeavesNothingOnTheTerminal(t *testing.T) {
 	for _, words := range [][]string{{"ingest", topic, input, "-o", "json"}, {"run", topic, "-o", "json"}} {
 		s := openTerminal(t, 40, p.command(append([]string{"compact"}, words...)...))
 		s.await("")
-		if bar := words[0] + " long-name-"; !strings.Contains(s.raw, bar) {
+		if bar := strings.Replace(words[0], "run", "compact", 1) + " long-name-"; !strings.Contains(s.raw, bar) {
 			t.Errorf("there was no bar %q:\n%q", bar, s.raw)
 		}
 		if got := strings.ReplaceAll(s.screen(), "\n", ""); !strings.HasPrefix(got, `{"topic":`) || !strings.HasSuffix(got, "}") {

@@ -29,11 +29,11 @@ func Program() *program.Program {
   compact sync             load the source into a topic and a table
   compact status           see whether all is well`,
 		Commands: slices.Concat(
-			program.Group(program.Everyday, initCommand(), SyncCommand(deltaTables), status(), RepairCommand(deltaTables), topics(), consoleCommand(),
-				AuditCommand(deltaTables), restoreCommand(), eraseCommand(), demo()),
+			program.Group(program.Everyday, initCommand(), SyncCommand(deltaTables), status(), RepairCommand(deltaTables), acknowledge(), consoleCommand(),
+				AuditCommand(deltaTables), restoreCommand(), eraseCommand(), set(), deleteTopic(), unsubscribe(), demo()),
 			program.Group("Run one step of a sync", ingestCommand(), run(), PublishCommand(deltaTables), trim(), gc()),
-			program.Group("Manage topics", create(), set(), defaults(), tag(), unsubscribe(), deleteTopic()),
-			program.Group("Check and repair in detail", doctorCommand(), verify(), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
+			program.Group("Manage topics", topics(), create(), defaults(), tag()),
+			program.Group("Check and repair in detail", doctorCommand(), verify(), report(), rebuild(), quarantine(), rewrite(), upgrade()),
 			program.Group("Run as a service", serve(), lambdaCommand()),
 			program.Group("Load and compact on several machines", PlanCommands(deltaTables)...),
 		),

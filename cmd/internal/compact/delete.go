@@ -4,20 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
@@ -51,12 +51,13 @@ On a terminal, it asks before it deletes something. ` + patternHelp,
 			if err != nil || len(names) == 0 {
 				return err
 			}
-			d := &deletion{s: s, store: store, retires: s.Flags.Bool("retire"), topics: names}
+			d := &deletion{s: s, store: store, retires: s.Flags.Bool("retire"), topics: names, holds: make(lag.Holds)}
+			d.reports, _ = lag.Read(ctx, store) // a store that is damaged must not keep its topics
 			if d.retires {
 				d.addHistories(ctx)
 			}
 			isOne := slices.Equal(names, s.Args) && len(names) == 1
-			if err := confirmDelete(ctx, s, d.topics, isOne); err != nil {
+			if err := d.confirm(ctx, isOne); err != nil {
 				return err
 			}
 			return d.run(ctx)
@@ -70,6 +71,8 @@ type deletion struct {
 	store   objstore.Store
 	retires bool
 	topics  []string
+	reports lag.Reports
+	holds   lag.Holds // of the topics that are deleted
 }
 
 // deleted is the answer for a topic.
@@ -109,9 +112,8 @@ func historyOf(ctx context.Context, t *manifest.Topic) []string {
 }
 
 func (d *deletion) run(ctx context.Context) error {
-	reports, _ := lag.Read(ctx, d.store) // a store that is damaged must not keep its topics
 	err := eachNamed(ctx, d.s, d.store, d.topics, func(t *manifest.Topic) (outcomes, error) {
-		answer, err := d.delete(ctx, t, reports)
+		answer, err := d.delete(ctx, t)
 		if err != nil {
 			return nil, err
 		}
@@ -120,10 +122,10 @@ func (d *deletion) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.releaseHolds(ctx, reports)
+	return d.releaseHolds(ctx)
 }
 
-func (d *deletion) delete(ctx context.Context, t *manifest.Topic, reports lag.Reports) (deleted, error) {
+func (d *deletion) delete(ctx context.Context, t *manifest.Topic) (deleted, error) {
 	answer := deleted{Topic: t.Name(), State: "deleted"}
 	tables, _ := runner(d.s).TablesOf(ctx, t) // KeepPlaces reports that error
 	for _, table := range tables {
@@ -131,8 +133,12 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic, reports lag.Re
 			answer.Stays = append(answer.Stays, "the table "+table.Address)
 			continue
 		}
-		if err := table.Delete(ctx); err != nil {
+		others, err := table.Delete(ctx)
+		if err != nil {
 			return answer, err
+		}
+		if others > 0 {
+			answer.Stays = append(answer.Stays, fmt.Sprintf("%s of other programs or tables in %s", english.Plural(others, "file", ""), table.Address))
 		}
 		answer.Tables = append(answer.Tables, table.Address)
 	}
@@ -143,8 +149,11 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic, reports lag.Re
 		return answer, err
 	}
 	if m, err := t.Recent(ctx); err == nil {
-		if reports.HoldOf(m.Name, d.s.Now()) == "" { // no sync has noted how to reach it
+		if h, isRecorded := d.holdOf(m); isRecorded {
+			d.holds[h.ID] = h
+		} else if h.ID != "" {
 			warnOfSubscriptions(d.s, m)
+			answer.Stays = append(answer.Stays, describeHold(h))
 		}
 		if history := m.HistoryName(); m.HasHistory() && !slices.Contains(d.topics, history) {
 			d.s.Log.Warn("the history of the topic is not deleted with it", "topic", t.Name(), "history", history)
@@ -154,53 +163,74 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic, reports lag.Re
 	return answer, t.Delete(ctx, manifest.Change{})
 }
 
-// releaseHolds removes the slots and subscriptions that only the deleted topics have read, or says how to.
-func (d *deletion) releaseHolds(ctx context.Context, reports lag.Reports) error {
-	isOwn := make(map[string]bool)
-	for _, topic := range d.topics {
-		if id := reports.HoldOf(topic, d.s.Now()); id != "" {
-			isOwn[id] = true
-		}
+// holdOf returns the slot or subscription of a topic, if it has one. isRecorded says that a sync has noted how to reach it.
+func (d *deletion) holdOf(m *manifest.Manifest) (_ lag.Hold, isRecorded bool) {
+	h := lag.HoldIn(m)
+	if recorded, ok := d.reports.Holds()[h.ID]; ok {
+		return recorded, true
 	}
-	if len(isOwn) == 0 {
+	return h, false
+}
+
+func describeHold(h lag.Hold) string {
+	if h.Topic != "" {
+		return "the subscription " + h.Name
+	}
+	return "the replication slot " + h.Name
+}
+
+// releaseHolds removes the slots and subscriptions that only the deleted topics have read, or says why they stay.
+func (d *deletion) releaseHolds(ctx context.Context) error {
+	if len(d.holds) == 0 {
 		return nil
 	}
-	left, err := program.TopicNames(ctx, d.s, d.store)
+	readers, err := d.remainingReaders(ctx)
 	if err != nil {
 		return err
 	}
-	for _, h := range reports.Abandoned(left, d.s.Now()) {
-		if !isOwn[h.ID] {
+	for _, id := range slices.Sorted(maps.Keys(d.holds)) {
+		h := d.holds[id]
+		if topics := readers[id]; len(topics) > 0 {
+			d.s.Log.Warn(describeHold(h) + " stays, because it has the position of " + listOf(topics))
 			continue
 		}
-		delete(isOwn, h.ID)
 		p := health.OfAbandoned(h, d.s.Commands())
 		if !d.retires {
 			d.s.Log.Warn(p.Summary, "name", h.Name, "remedy", "unless the sync file still has its source, run `"+p.Command+"`")
-		} else if err := d.unsubscribe(ctx, h); err != nil {
-			return program.Usagef("the topics are deleted, but %s stays: %w", h.Name, err).WithHint("run %s", p.Command)
+			continue
 		}
-	}
-	if len(isOwn) > 0 {
-		d.s.Log.Warn("the replication slot stays, because other topics read it")
+		isRemoved, stays, err := holdsOf(d.s, d.store).Retire(ctx, h)
+		switch {
+		case err != nil:
+			return program.Usagef("the topics are deleted, but %s stays: %w", describeHold(h), err).WithHint("run %s", p.Command)
+		case stays != "":
+			d.s.Log.Warn(describeHold(h)+" stays, because "+stays, "remedy", "if it is no longer this store's concern, run `"+p.Command+" --forget`")
+		case isRemoved:
+			if err := d.s.Answer(unsubscribed{Subscriptions: []string{h.Name}}); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-func (d *deletion) unsubscribe(ctx context.Context, h lag.Hold) error {
-	option := "slot"
-	if h.Topic != "" {
-		option = "pulsar-subscription"
+// remainingReaders returns the topics that are left, by the ID of their hold. A topic counts even if no sync reads it at present.
+func (d *deletion) remainingReaders(ctx context.Context) (map[string][]string, error) {
+	readers, recorded := make(map[string][]string), d.reports.Holds()
+	for name, err := range manifest.Names(ctx, d.store) {
+		if err != nil {
+			return nil, err
+		}
+		m, err := source.NewJob(source.Options{}, source.Env{Store: d.store}).LatestOf(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("the topics are deleted, but what their source keeps stays, because topic %q may need it: %w", name, err)
+		}
+		if m != nil {
+			id := recorded[lag.HoldIn(m).ID].ID
+			readers[id] = append(readers[id], name)
+		}
 	}
-	o := source.Options{From: os.ExpandEnv(h.From)}
-	if err := drivers.Set(&o, option, h.Name); err != nil {
-		return err
-	}
-	drivers.Complete(&o, "", os.Getenv)
-	if _, err := pipeline.Unsubscribe(ctx, d.store, h.Topic, h.Name, o); err != nil {
-		return err
-	}
-	return d.s.Answer(unsubscribed{Subscriptions: []string{h.Name}})
+	return readers, nil
 }
 
 // listOf lists topics for a question.
@@ -217,22 +247,46 @@ func listOf(names []string) string {
 	return list
 }
 
-// confirmDelete returns nil if the user wants to delete these topics. A script that names one topic
-// means it.
-func confirmDelete(ctx context.Context, s *program.Session, names []string, isOne bool) error {
-	list := listOf(names)
-	if s.Flags.Bool("retire") {
-		list += " and the tables"
-	}
-	switch yes := s.Flags.Bool("yes"); {
-	case yes, isOne && !s.Interactive:
+// confirm returns nil if the user wants to delete the topics. A script that names one topic means it.
+func (d *deletion) confirm(ctx context.Context, isOne bool) error {
+	s, list := d.s, listOf(d.topics)
+	if s.Flags.Bool("yes") || (isOne && !s.Interactive) {
 		return nil
+	}
+	if d.retires {
+		list += " and " + strings.Join(append([]string{"the tables"}, d.outsideOfStore(ctx)...), ", ")
+	}
+	switch {
 	case !s.Interactive:
 		return program.Usagef("this would delete %s", list).WithHint("add --yes to delete them. Nothing was deleted")
 	case s.Ask(ctx, "Delete "+list+" with all messages? This cannot be undone. Type yes: ") != "yes":
 		return program.Usagef("the answer was not yes").WithHint("nothing was deleted")
 	}
 	return nil
+}
+
+// outsideOfStore names what --retire may remove in other places than the store. The deletion reports any errors.
+func (d *deletion) outsideOfStore(ctx context.Context) (all []string) {
+	for _, name := range d.topics {
+		t, err := d.s.TopicIn(ctx, d.store, name)
+		if err != nil {
+			continue
+		}
+		places, _ := jobs.TablePlaces(ctx, t)
+		for _, p := range places {
+			if p.Address != "" && p.Catalog == "" {
+				all = append(all, "the table "+p.Address)
+			}
+		}
+		m, err := t.Recent(ctx)
+		if err != nil {
+			continue
+		}
+		if h, isRecorded := d.holdOf(m); isRecorded {
+			all = append(all, describeHold(h)+" unless another topic needs it")
+		}
+	}
+	return jobs.Unique(all)
 }
 
 // warnOfSubscriptions tells what goes on keeping records for a topic that is deleted.

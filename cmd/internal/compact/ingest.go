@@ -14,7 +14,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
-	sizes "github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -74,7 +73,7 @@ func runIngest(ctx context.Context, s *program.Session) error {
 	}
 	o.Files = s.Args[1:]
 	env := source.Env{
-		Topics: manifest.Env{Now: s.Now}, Stdin: s.In, Writer: s.Writer(), Log: s.Log, Grace: program.WithGrace,
+		Stdin: s.In, Writer: s.Writer(), Log: s.Log, Grace: program.WithGrace,
 		Done:     func(r *source.Result) error { return printIngested(s, r) },
 		Progress: progressOf(s, "ingest"),
 	}
@@ -86,7 +85,8 @@ func runIngest(ctx context.Context, s *program.Session) error {
 	if env.MaxMemory, err = memory(s); err != nil {
 		return err
 	}
-	ctx = sizes.WithMemory(ctx, env.MaxMemory)
+	s.MaxMemory = env.MaxMemory
+	env.Topics = s.TopicEnv()
 	if env.Store, err = s.Store(ctx); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
-	sizes "github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
@@ -82,7 +81,7 @@ func PublishCommand(format TableFormat) program.Command {
 			if o.Policy.Memory, err = memory(s); err != nil {
 				return err
 			}
-			ctx = sizes.WithMemory(ctx, o.Policy.Memory)
+			s.MaxMemory = o.Policy.Memory
 			err = eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
 				result, err := format.runner(s).Publish(ctx, t, o)
 				if errors.Is(err, manifest.ErrUntyped) {

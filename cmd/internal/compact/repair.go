@@ -21,7 +21,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
-	sizes "github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // RepairCommand returns the command that repairs topics and their tables of a format.
@@ -120,7 +119,7 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	if hasFile {
 		job.File = y.file
 	}
-	err = job.Run(sizes.WithMemory(ctx, job.Memory), topic, r.done)
+	err = job.Run(ctx, topic, r.done)
 	if errors.Is(err, repair.ErrOtherProgram) {
 		return program.Usagef("%w", err)
 	}

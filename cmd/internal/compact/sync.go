@@ -228,6 +228,7 @@ func (y *syncer) open(ctx context.Context) error {
 		return err
 	}
 	y.limits = pipeline.Limits{Memory: memory, Duration: time.Duration(duration)}
+	y.s.MaxMemory = memory
 	y.store, err = y.s.Store(ctx)
 	return err
 }
@@ -310,7 +311,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 func (y *syncer) prepare(env pipeline.Env) (pipeline.Env, *program.Session) {
 	s := *y.s
 	s.Log = y.file.Logger(s.Log)
-	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
+	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now, MaxMemory: y.limits.Memory}, y.limits
 	env.HasMistake, env.IsMeasured = y.hasMistake, y.metrics.isPublished()
 	env.Progress, env.AuditProgress = progressOf(&s, "ingest"), progressOf(&s, "audit")
 	if y.format.Catalog != nil {

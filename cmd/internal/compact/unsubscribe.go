@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
@@ -57,9 +56,9 @@ because of the gap.`,
 				topic = s.Args[0]
 			}
 			if s.Flags.Bool("forget") {
-				return forgetHold(ctx, s, store)
+				return forgetHold(ctx, s, store, o.From)
 			}
-			removed, err := pipeline.Unsubscribe(ctx, store, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
+			removed, err := holdsOf(s, store).Unsubscribe(ctx, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
 			if err != nil {
 				return err
 			}
@@ -77,6 +76,10 @@ because of the gap.`,
 	}
 }
 
+func holdsOf(s *program.Session, store objstore.Store) pipeline.Holds {
+	return pipeline.Holds{Store: store, Location: runner(s).Location(), Now: s.Now()}
+}
+
 // unsubscribed is the answer of unsubscribe.
 type unsubscribed struct {
 	Topic         string   `json:"topic,omitempty"`
@@ -84,16 +87,12 @@ type unsubscribed struct {
 }
 
 // forgetHold is unsubscribe with --forget.
-func forgetHold(ctx context.Context, s *program.Session, store objstore.Store) error {
+func forgetHold(ctx context.Context, s *program.Session, store objstore.Store, from string) error {
 	name := cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription"))
 	if name == "" {
 		return program.Usagef("--forget needs --slot or --pulsar-subscription")
 	}
-	wasListed, err := lag.Release(ctx, store, []string{name})
-	if err == nil && !wasListed {
-		err = program.Missing(fmt.Errorf("no sync of this store has used %q", name))
-	}
-	if err != nil {
+	if err := holdsOf(s, store).Forget(ctx, name, from); err != nil {
 		return err
 	}
 	return s.Answer(struct {

@@ -8,9 +8,11 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
@@ -64,4 +66,46 @@ func TestAYoungTopicGetsNoEstimates(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestABrowserShowsTheProblemsOfStatus(t *testing.T) {
+	ctx := openBrowser(t)
+	objects, _ := newTopics(t, "orders", "fine")
+	c := newConsole(objects)
+	board := lag.Open(ctx, objects, "file", lag.Schedule{})
+	board.Imported("orders", "postgres://db/shop", c.Now(), source.Lag{IsKnown: true, IsGone: true}, lag.OtherCause)
+	board.Uses("orders", "postgres://db/shop", lag.Hold{ID: "1/old", Name: "old", From: "postgres://db/shop"})
+	board.Uses("orders", "postgres://db/shop", lag.Hold{})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := board.Save(ctx, c.Now())
+	must(err)
+	topic, err := manifest.Open(ctx, objects, "orders", manifest.Env{})
+	must(err)
+	doubts := []manifest.Doubt{{Kind: manifest.DoubtLogGap, Reason: "a gap"}, {Kind: manifest.DoubtLostColumn, Reason: "a column"}}
+	m, err := topic.Commit(ctx, manifest.Change{Edit: manifest.Settle{Doubts: doubts}})
+	must(err)
+	reports, err := lag.Read(ctx, objects)
+	must(err)
+	state, err := c.State(ctx, topic, m, reports)
+	must(err)
+	ofStore := health.OfSyncs(health.SyncFacts{Reports: reports, Topics: []string{"fine", "orders"}, Now: c.Now()})
+	if len(state.Problems) != 4 || len(ofStore) != 1 {
+		t.Fatalf("the problems are %+v and %+v", state.Problems, ofStore)
+	}
+
+	shows := func(problems []health.Problem) (actions []action) {
+		for _, p := range problems {
+			actions = append(actions, waitFor("main", p.Title), waitFor("main", p.Command))
+		}
+		return actions
+	}
+	must(chromedp.Do(ctx, chromedp.Navigate(serve(t, objects, "127.0.0.1:1", "").URL), waitFor("h1", "1 of 2 topics needs attention")))
+	must(chromedp.Do(ctx, shows(ofStore)...))
+	must(chromedp.Do(ctx, click("a.name", "orders")))
+	must(chromedp.Do(ctx, shows(state.Problems)...))
 }

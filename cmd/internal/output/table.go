@@ -58,6 +58,9 @@ func NewTable(w io.Writer, names ...string) *Table {
 // OmitColumns lets the table leave out its last columns if a row does not fit the window otherwise. It then says so, with a hint.
 func (t *Table) OmitColumns(hint string) { t.omission = hint }
 
+// KeepCells makes the table show each cell whole, even if its rows then wrap.
+func (t *Table) KeepCells() { t.most, t.window = 0, 0 }
+
 // MayHide names columns that the table leaves out, in this order, until its first page can fit the window.
 func (t *Table) MayHide(names ...string) { t.optional = names }
 

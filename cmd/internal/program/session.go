@@ -42,6 +42,9 @@ type Session struct {
 	// Progress is true if Err is a terminal, and shows progress bars.
 	Progress bool
 
+	// MaxMemory is the limit in bytes for the topics that are opened from now on; 0: none.
+	MaxMemory int64
+
 	console     *console
 	hasReadSync bool      // for its store
 	topic       string    // the one that the arguments name, or ""

@@ -63,9 +63,12 @@ func (s *Session) Latest(ctx context.Context) (*manifest.Topic, *manifest.Manife
 	return t, m, err
 }
 
+// TopicEnv returns the environment of the topics that the command opens.
+func (s *Session) TopicEnv() manifest.Env { return manifest.Env{Now: s.Now, MaxMemory: s.MaxMemory} }
+
 // TopicIn opens the topic called name in an open store.
 func (s *Session) TopicIn(ctx context.Context, store objstore.Store, name string) (*manifest.Topic, error) {
-	t, err := manifest.Open(ctx, store, name, manifest.Env{Now: s.Now})
+	t, err := manifest.Open(ctx, store, name, s.TopicEnv())
 	if errors.Is(err, manifest.ErrTopicNotFound) {
 		err = &noTopic{err, func() string { return nearestTopic(ctx, store, name) }}
 	}
@@ -101,10 +104,10 @@ func nearestTopic(ctx context.Context, store objstore.Store, name string) string
 // CreateTopic creates a topic in an open store. Settings are like name=value; the others are the
 // defaults of the store.
 func (s *Session) CreateTopic(ctx context.Context, store objstore.Store, name string, settings ...string) (*manifest.Topic, error) {
-	return manifest.Create(ctx, store, manifest.NewTopic{Name: name, Set: settings}, manifest.Env{Now: s.Now})
+	return manifest.Create(ctx, store, manifest.NewTopic{Name: name, Set: settings}, s.TopicEnv())
 }
 
 // OpenOrCreateTopic opens a topic. It creates a missing one with the defaults of the store.
 func (s *Session) OpenOrCreateTopic(ctx context.Context, store objstore.Store, name string) (*manifest.Topic, error) {
-	return manifest.OpenOrCreate(ctx, store, manifest.NewTopic{Name: name}, manifest.Env{Now: s.Now})
+	return manifest.OpenOrCreate(ctx, store, manifest.NewTopic{Name: name}, s.TopicEnv())
 }

@@ -176,6 +176,9 @@ func newMessagePrinter(s *program.Session, o readerlib.Options) (*messagePrinter
 		p.csv = output.NewCSV(s.Out, p.fields)
 	default:
 		p.table = output.NewMessageTable(s.Out, p.fields)
+		if s.Flags.IsSet("key") { // the values of one key may differ only near their end
+			p.table.KeepCells()
+		}
 	}
 	return p, nil
 }

@@ -80,7 +80,7 @@ func Run(ctx context.Context, t *manifest.Topic, in Reader, o Options) (Result, 
 
 // RunAfter is Run for a caller that has just read a version.
 func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, in Reader, o Options) (Result, error) {
-	a := newAppender(ctx, t, base)
+	a := newAppender(t, base)
 	a.setInput(in, o)
 	if deadline, ends := ctx.Deadline(); ends {
 		a.deadline, a.mostTime = deadline, max(1, time.Until(deadline)/16)
@@ -101,8 +101,8 @@ func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, i
 	return a.result(), err
 }
 
-func newAppender(ctx context.Context, t *manifest.Topic, base *manifest.Manifest) *Appender {
-	return &Appender{topic: t, settings: base.Settings, now: t.Now(), job: t.NewJobID(base), base: base, memory: limits.MemoryOf(ctx)}
+func newAppender(t *manifest.Topic, base *manifest.Manifest) *Appender {
+	return &Appender{topic: t, settings: base.Settings, now: t.Now(), job: t.NewJobID(base), base: base, memory: limits.Memory(t.Env().MaxMemory)}
 }
 
 func (a *Appender) setInput(in Reader, o Options) {

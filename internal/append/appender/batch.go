@@ -34,7 +34,7 @@ func NewBatch(ctx context.Context, t *manifest.Topic, stage Stage) (*Batch, erro
 	if err != nil {
 		return nil, err
 	}
-	b := &Batch{appender: newAppender(ctx, t, base)}
+	b := &Batch{appender: newAppender(t, base)}
 	b.appender.stage = stage
 	b.Reset(ctx)
 	return b, nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -100,7 +99,7 @@ func (a *Appender) beginPuts(ctx context.Context, p part, name string) *objects 
 			return
 		}
 		var data sync.WaitGroup
-		data.Go(func() { keypages.From(ctx).Add(sealed) })
+		data.Go(func() { a.topic.Env().Pages.Add(sealed) })
 		var ownsData bool
 		var dataErr error
 		data.Go(func() { ownsData, dataErr = a.topic.PutOwn(ctx, o.data, sealed.Data) })

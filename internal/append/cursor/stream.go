@@ -164,6 +164,7 @@ func (s *Stream) decode(rec *appender.Record) error {
 type openError struct{ error }
 
 func (e *openError) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
 	if errors.Is(e.error, format.ErrBadRecord) && errors.Is(format.ErrBadInput, target) { // so its hint is not that of a record
 		return true
 	}

@@ -31,7 +31,7 @@ func (r *run) newComparison(isCompared func(column string) bool) *comparison {
 }
 
 func (c *comparison) run(ctx context.Context, actual, wanted side) error {
-	c.memory = limits.MemoryOf(ctx)
+	c.memory = limits.Memory(c.job.Topic.Env().MaxMemory)
 	sums := [2][]uint64{make([]uint64, sumCount), make([]uint64, sumCount)}
 	var counts [2]int64
 	err := c.readBoth(ctx, actual, wanted, func(side int, rows *chunk) error {

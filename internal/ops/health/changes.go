@@ -2,6 +2,8 @@ package health
 
 import (
 	"cmp"
+	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -35,13 +37,16 @@ const (
 	storeKey     = "\x00\x04"
 )
 
+// caseMark is between an announced kind and what tells its cases apart.
+const caseMark = "#"
+
 // key names a subject among the announced ones.
 func (s Subject) key() string {
 	switch {
 	case s.Topic != "":
 		return s.Topic
 	case s.Hold != "":
-		return holdPrefix + s.Hold
+		return holdPrefix + s.Hold + sourcePrefix + s.Source
 	case s.Source != "":
 		return sourcePrefix + s.Source
 	case s.File != "":
@@ -52,8 +57,9 @@ func (s Subject) key() string {
 
 // subjectOf is the inverse of key for the subjects that cycles meet only while they have a problem.
 func subjectOf(key string) (_ Subject, isTransient bool) {
-	if name, isHold := strings.CutPrefix(key, holdPrefix); isHold {
-		return Subject{Hold: name}, true
+	if rest, isHold := strings.CutPrefix(key, holdPrefix); isHold {
+		name, from, _ := strings.Cut(rest, sourcePrefix)
+		return Subject{Hold: name, Source: from}, true
 	}
 	if name, isFile := strings.CutPrefix(key, filePrefix); isFile {
 		return Subject{File: name}, true
@@ -82,17 +88,22 @@ func Changes(before map[string]string, all []Judged, unknown []Subject, isWhole 
 	}
 	compare := func(j Judged) {
 		key, own := j.key(), Own(j.Problems)
-		change := Change{Topic: j.Topic, Source: j.Source, Hold: j.Hold, File: j.File, Health: OK, Was: cmp.Or(before[key], OK), predicate: "is ok again"}
+		change := Change{Topic: j.Topic, Source: j.Source, Hold: j.Hold, File: j.File, Health: OK, predicate: "is ok again"}
+		announced := cmp.Or(before[key], OK)
+		change.Was, _, _ = strings.Cut(announced, caseMark)
 		announces := OK
 		if len(own) > 0 {
 			p := own[0]
 			change.Health, change.Cause, change.Command, change.predicate, announces = p.Kind, p.Summary, p.Command, p.predicate(), p.Kind
-			if p.Cause == Backlog { // a source with some progress takes turns between stuck and behind
+			switch p.Cause {
+			case Backlog: // a source with some progress takes turns between stuck and behind
 				announces = Behind
+			case LostColumn: // each further column is news
+				announces += fmt.Sprintf("%s%08x", caseMark, crc32.ChecksumIEEE([]byte(p.Summary)))
 			}
 		}
 		waitsForMain := len(own) == 0 && len(j.Problems) > 0
-		if !isSeen[key] && announces != change.Was && !waitsForMain {
+		if !isSeen[key] && announces != announced && !waitsForMain {
 			changes = append(changes, change)
 			after[key] = announces
 		}

@@ -75,5 +75,10 @@ func OfAbandoned(h lag.Hold, commands commandline.Sync) Problem {
 	p.Text = fmt.Sprintf("%s. It is %s at %s.", p.Summary, h.Name, h.From)
 	p.Remedy = "if its source has left the sync file by mistake, put it back. If another program reads it now, or its server is gone, add --forget to the command"
 	p.Command = commands.Command("unsubscribe", h.Topic, "--from", shell.QuoteWithVariables(h.From), flag, shell.Quote(h.Name))
+	if h.IsReplaced {
+		p.Text = fmt.Sprintf("%s. It is %s on the server that %s has led to before.", p.Summary, h.Name, h.From)
+		p.Remedy = "if that server is still running, run the command with its address and without --forget"
+		p.Command += " --forget"
+	}
 	return p
 }

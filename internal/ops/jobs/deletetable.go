@@ -3,11 +3,12 @@ package jobs
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -36,7 +37,8 @@ func (j *Runner) TablesOf(ctx context.Context, t *manifest.Topic) (tables []Tabl
 		if err == nil && !found.Rows.Valid && len(found.Damage) == 0 && !found.IsOtherHistory {
 			continue
 		}
-		isOwn := err == nil && !found.IsOtherHistory && (found.Rows.Valid || p.Address == "")
+		isOfThisStore := p.Address == "" || (found.Rows.Valid && p.Store == j.Location()) // a copy of a store has the same records
+		isOwn := err == nil && !found.IsOtherHistory && isOfThisStore
 		if isOwn {
 			table.folder, _ = j.openTableFolder(ctx, t.Objects(), p.Kind, t.Name(), p.Address) // the check has opened it
 		}
@@ -48,17 +50,26 @@ func (j *Runner) TablesOf(ctx context.Context, t *manifest.Topic) (tables []Tabl
 // CanDelete reports whether the table is in a folder, and is certainly that of its topic.
 func (t Table) CanDelete() bool { return t.folder != nil }
 
-// Delete deletes all objects of a table for which CanDelete holds. Its log goes last, so that a second call still recognizes it.
-func (t Table) Delete(ctx context.Context) error {
+// The keys that the writers of both table formats make. Users keep other files and other tables below a table's folder.
+var (
+	dataKey = lazy.Regexp(`^(d/[^/]+/[^/]+\.arrow\.[^/]+-\d+\.parquet|d/vectors-[^/]+\.puffin|deletion_vector_[-0-9a-f]{36}\.bin)$`)
+	logKey  = lazy.Regexp(`^(_delta_log/[^/]+|metadata/([^/]+\.(avro|metadata\.json)|deletes-[^/]+|version-hint\.text))$`)
+)
+
+// Delete deletes the objects of a table for which CanDelete holds, and returns how many others its folder has. The log goes last, so that a
+// second call still recognizes the table.
+func (t Table) Delete(ctx context.Context) (others int, _ error) {
 	var data, log []string
 	for e, err := range t.folder.List(ctx, "", "") {
-		if err != nil {
-			return err
-		}
-		if strings.HasPrefix(e.Key, "_delta_log/") || strings.HasPrefix(e.Key, "metadata/") {
-			log = append(log, e.Key)
-		} else {
+		switch {
+		case err != nil:
+			return 0, err
+		case dataKey().MatchString(e.Key), delta.IsWitness(e.Key):
 			data = append(data, e.Key)
+		case logKey().MatchString(e.Key):
+			log = append(log, e.Key)
+		default:
+			others++
 		}
 	}
 	for _, keys := range [][]string{data, log} {
@@ -68,8 +79,8 @@ func (t Table) Delete(ctx context.Context) error {
 			deletes.Go(func() error { return t.folder.Delete(ctx, key) })
 		}
 		if err := deletes.Wait(); err != nil {
-			return fmt.Errorf("delete the table %s: %w", t.Address, err)
+			return 0, fmt.Errorf("delete the table %s: %w", t.Address, err)
 		}
 	}
-	return nil
+	return others, nil
 }

@@ -113,12 +113,12 @@ func (j *Runner) OpenTable(ctx context.Context, t *manifest.Topic, o PublishOpti
 		}
 	}
 	options.Place, err = placeOf(kind, o.To, at)
-	options.Place.Store = j.location()
+	options.Place.Store = j.Location()
 	return at, options, err
 }
 
-// location returns the address of the store in one spelling, or "" if it is not known.
-func (j *Runner) location() string {
+// Location returns the address of the store in one spelling, or "" if it is not known.
+func (j *Runner) Location() string {
 	location, err := icebergmeta.LocationOf(j.Address)
 	if err != nil || j.Address == "" {
 		return ""

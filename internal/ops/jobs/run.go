@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/topic/preview"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -11,6 +12,8 @@ import (
 type RunOptions struct {
 	Policy compactor.Policy
 	Until  context.Context // see compactor.Job and Deadline
+
+	preview *preview.Channel
 }
 
 // RunResult is what a run has done.
@@ -54,7 +57,7 @@ func (j *Runner) compact(ctx context.Context, t *manifest.Topic, o RunOptions) (
 }
 
 func (j *Runner) compaction(t *manifest.Topic, o RunOptions) (job compactor.Job, done func()) {
-	job, done = compactor.Job{Writer: j.Writer, Policy: o.Policy, Until: o.Until}, func() {}
+	job, done = compactor.Job{Writer: j.Writer, Policy: o.Policy, Until: o.Until, Preview: o.preview}, func() {}
 	if j.Watch != nil {
 		job.Observe, done = j.Watch(t.Name())
 	}

@@ -82,7 +82,7 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 		case len(found.Damage) > 0 || found.IsOtherHistory:
 			h.damaged = append(h.damaged, health.DamagedTable{
 				Table: address, Place: p, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: commandline.Publish(t.Name(), p, "--rebuild"),
-				IsOfOriginal: found.IsAhead && len(found.Damage) == 0 && p.Address != "" && p.Store != j.location(),
+				IsOfOriginal: found.IsAhead && len(found.Damage) == 0 && p.Address != "" && p.Store != j.Location(),
 			})
 		case !found.Rows.Valid:
 			h.empty = append(h.empty, p)

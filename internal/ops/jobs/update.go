@@ -61,7 +61,8 @@ func (j *Runner) updateAtOnce(ctx context.Context, t *manifest.Topic, o PublishO
 		r.Result, compactErr = j.compact(ctx, t, o.RunOptions) // a broken table must not stop the compaction
 		return r, cmp.Or(compactErr, err)
 	}
-	ctx = preview.With(ctx)
+	o.preview = preview.New()
+	options.Overlap.Preview = o.preview
 	options.Changed = m
 	options.Overlap.Meanwhile = func() (err error) {
 		r.Result, err = j.compact(ctx, t, o.RunOptions)

@@ -193,3 +193,22 @@ func TestAnExportThatLosesAColumnIsListedOnce(t *testing.T) {
 		w.Equal(fmt.Sprint("whether export ", i, " is listed"), len(acknowledged.Removed) > 0, step.isListed)
 	}
 }
+
+func TestNoShardSendsAHeartbeatWhileAnotherFails(t *testing.T) {
+	h := pipelinetest.NewHooks(t)
+	w := newWorld(t, "{heartbeat: "+h.URL+", sources: [{from: 's3://in/t/', topic: t, key: id}]}")
+	bothShards := func() (calls string) {
+		for i := range 2 {
+			calls += h.After(w.World, 200, pipeline.Env{Shard: pipeline.Shard{Index: i, Count: 2}})
+		}
+		return calls
+	}
+	w.putText("t/1.csv", "id,v\n1,a\n")
+	w.Equal("healthy shards", bothShards(), "GETGET")
+	w.putText("t/2.csv", "id,v\n2,b,more\n")
+	bothShards() // the first may run before the failure is known
+	w.Equal("beside a failing shard", bothShards(), "")
+	w.putText("t/2.csv", "id,v\n2,b\n")
+	bothShards()
+	w.Equal("after the recovery", bothShards(), "GETGET")
+}

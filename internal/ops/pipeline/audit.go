@@ -14,7 +14,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -35,7 +34,6 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 	if err != nil {
 		return f.HideIn(err)
 	}
-	ctx = limits.WithMemory(ctx, f.Limits.Memory)
 	count := 0
 	report := func(name string, result audit.Result, err error) {
 		result.Topic = name

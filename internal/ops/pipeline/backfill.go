@@ -18,7 +18,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -151,6 +150,14 @@ type Backfill struct {
 // OpenBackfill opens a plan of a topic that a source of the file fills.
 func (f *File) OpenBackfill(ctx context.Context, env Env, t *manifest.Topic, plan manifest.JobID) (*Backfill, error) {
 	b := &Backfill{file: f, env: env, topic: t.Name()}
+	b.env.Topics.MaxMemory = f.Limits.Memory
+	b.shared.MaxMemory = f.Limits.Memory
+	var err error
+	if t.Env().MaxMemory != f.Limits.Memory {
+		if t, err = manifest.Open(ctx, t.Objects(), t.Name(), b.env.Topics); err != nil {
+			return nil, err
+		}
+	}
 	name, err := backfill.SourceOf(ctx, t, plan)
 	if err != nil {
 		return nil, err
@@ -201,7 +208,6 @@ func (b *Backfill) match(ctx context.Context, name string) (*source.Match, error
 
 // Do does a task; see backfill.Work.Do. The error has no secrets.
 func (b *Backfill) Do(ctx context.Context, index int) (compactor.Done, error) {
-	ctx = limits.WithMemory(ctx, b.file.Limits.Memory)
 	done, err := b.work.Do(ctx, index)
 	if err != nil {
 		b.noteFailure(ctx, err)

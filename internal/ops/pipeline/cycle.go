@@ -36,7 +36,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -229,8 +228,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if err := f.checkLoops(env.Jobs.Address); err != nil {
 		return report, err
 	}
-	env.Lifetime = limits.WithMemory(cmp.Or(env.Lifetime, ctx), f.Limits.Memory)
-	ctx = limits.WithMemory(ctx, f.Limits.Memory)
+	env.Lifetime = cmp.Or(env.Lifetime, ctx)
 	limit := cmp.Or(manifest.Duration(f.Limits.Duration), manifest.Forever)
 	if end, ends := ctx.Deadline(); ends {
 		limit = min(limit, manifest.Duration(time.Until(end)))
@@ -297,6 +295,8 @@ func (f *File) newCycle(closing, work context.Context, env Env) (*cycle, error) 
 		c.Topics.Now = time.Now
 	}
 	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
+	c.Topics.MaxMemory = f.Limits.Memory
+	c.shared.MaxMemory = f.Limits.Memory
 	c.shared.OpenBucket = c.Bucket
 	c.Bucket = c.shared.Bucket
 	return c, c.list(closing)

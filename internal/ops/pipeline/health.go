@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -68,23 +69,33 @@ func (t *task) lookForDamage(ctx context.Context) {
 
 // hold returns the slot or the subscription through which the topic reads its source, or the zero value.
 func (t *task) hold() lag.Hold {
-	from := t.source.from
-	if strings.Contains(from, hiddenLogin) {
-		from = t.file.Hide(withoutPassword(t.match.Options.From, t.match.From))
+	h := lag.HoldIn(t.seen)
+	if h.ID == "" {
+		return h
 	}
-	if pg := t.seen.Postgres; pg != nil && pg.Select == nil {
-		return lag.Hold{ID: fmt.Sprint(pg.System, "/", pg.Slot), Name: pg.Slot, From: from}
+	if moved := t.remaining; h.ID == moved.Slot || h.ID == moved.FormerSlot {
+		h.ID, h.FormerID = moved.Slot, moved.FormerSlot
 	}
-	for _, s := range t.seen.Merged {
-		if s.Pulsar == nil {
-			continue
-		}
-		if !t.source.isSingle() {
-			from = t.file.Hide(t.match.Options.From)
-		}
-		return lag.Hold{ID: s.Topic + "/" + s.Pulsar.Subscription, Name: s.Pulsar.Subscription, From: from, Topic: t.result.Topic}
+	h.Store, h.From = t.Jobs.Location(), t.address()
+	if h.Topic != "" && !t.source.isSingle() {
+		h.From = t.file.Hide(t.match.Options.From)
 	}
-	return lag.Hold{}
+	return h
+}
+
+// address returns that of the source for a command. It has the variables of the sync file in place of their values, and no password.
+func (t *task) address() string {
+	if strings.Contains(t.source.from, hiddenLogin) {
+		return t.file.Hide(withoutPassword(t.source.options.From, t.source.from))
+	}
+	return t.source.from
+}
+
+// commands says how the advice about the task is written.
+func (t *task) commands() commandline.Sync {
+	commands := t.cycle.commands()
+	commands.From = shell.QuoteWithVariables(t.address())
+	return commands
 }
 
 // withoutPassword returns a URL with its user, but without its password. For another kind of address it returns a fallback.

@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/store/storeurl"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -33,6 +34,7 @@ type task struct {
 	store  *recent
 	used   func() compactor.Cost
 	mark   marks
+	pages  keypages.Handover
 
 	grouped *manifest.Manifest // the version that its group or its origin has read, until the look takes it; can be nil
 	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
@@ -198,9 +200,9 @@ func (t *task) hasReadMuch() bool { return t.used().ReadBytes > 128<<10 }
 
 func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
 	if t.isNew {
-		return manifest.Open(ctx, t.store, t.result.Topic, t.Topics)
+		return manifest.Open(ctx, t.store, t.result.Topic, t.topicEnv())
 	}
-	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
+	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.topicEnv())
 }
 
 // latest returns the latest version, or nil if there is no such topic.
@@ -219,9 +221,16 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 	return m, err
 }
 
+// topicEnv returns the environment of the task's topic.
+func (t *task) topicEnv() manifest.Env {
+	env := t.Topics
+	env.Pages = &t.pages
+	return env
+}
+
 func (t *task) inputs() source.Env {
 	return source.Env{
-		Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
+		Store: t.store, Topics: t.topicEnv(), Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
 		NeedsKeys: t.source.publishes, NewSettings: t.source.settings, Doubted: t.noteDoubt, Closing: t.closing,
 	}
 }
@@ -389,7 +398,7 @@ func (t *task) diagnose(ctx context.Context, err error) error {
 	if !errors.Is(err, manifest.ErrMissing) {
 		return err
 	}
-	topic, openErr := manifest.Open(ctx, t.Store, t.result.Topic, t.Topics)
+	topic, openErr := manifest.Open(ctx, t.Store, t.result.Topic, t.topicEnv())
 	if openErr != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/topic/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -100,9 +99,8 @@ func (t *task) takeTurn(ctx context.Context, ingestTime time.Duration) turnOutco
 		current.endPreload = sync.OnceFunc(current.preload(ctx))
 	}
 	defer current.endPreload()
-	pages := keypages.NewHandover(t.memory)
-	defer pages.Clear()
-	ctx = keypages.With(ctx, pages)
+	t.pages.Reserve(t.memory)
+	defer t.pages.Clear()
 	earlierFailures := len(t.errs)
 	for p := phaseBegin; p != phaseEnd; {
 		p = current.run(ctx, p)
@@ -194,10 +192,10 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 	name := t.result.Topic
 	switch {
 	case t.needs.create:
-		t.topic, err = manifest.Create(ctx, t.store, manifest.NewTopic{Name: name, Set: t.source.settings}, t.Topics)
+		t.topic, err = manifest.Create(ctx, t.store, manifest.NewTopic{Name: name, Set: t.source.settings}, t.topicEnv())
 		sawConflict := errors.Is(err, manifest.ErrTopicExists)
 		if sawConflict {
-			t.topic, err = manifest.Open(ctx, t.store, name, t.Topics)
+			t.topic, err = manifest.Open(ctx, t.store, name, t.topicEnv())
 		}
 		t.needs.set = sawConflict
 		t.mark.mark = mark{kept: instantOf(t.Topics.Now())}

@@ -4,27 +4,141 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-// Unsubscribe is drivers.Unsubscribe, after which the slot or subscription is no problem any more. name is that which the options give
-// it, or "". One that the store lists and its server lacks is only forgotten.
-func Unsubscribe(ctx context.Context, store objstore.Store, topic, name string, o source.Options) (removed []string, _ error) {
-	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: store})
+// Holds removes the replication slots and subscriptions that the syncs of a store have used.
+//
+// A name does not identify a slot: the address may lead to another server by now, and another store may have made a slot of the same
+// name. Dropping that one would lose its unread changes. So each removal is approved after a look at the server.
+type Holds struct {
+	Store    objstore.Store
+	Location string // see jobs.Runner.Location
+	Now      time.Time
+}
+
+// Unsubscribe removes what a user has named, and takes it off the list of problems. name is that which the options give it, or "".
+// One that the store lists and its server lacks is only forgotten.
+func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Options) (removed []string, _ error) {
+	reports, _ := lag.Read(ctx, hs.Store) // a damaged store must not keep a slot
+	known := reports.Holds()
+	var ended []lag.Hold
+	approve := func(found source.Slot) error {
+		h, isKnown := known[found.ID]
+		if isKnown {
+			ended = append(ended, h)
+		}
+		meant := hs.abandoned(ctx, reports, found.Name)
+		if len(meant) == 0 || slices.ContainsFunc(meant, func(m lag.Hold) bool { return m.ID == h.ID }) {
+			return nil
+		}
+		return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
+			WithHint("nothing was removed. Give the address of that server, or add --forget if it is gone")
+	}
+	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: hs.Store}, approve)
 	isGone := errors.Is(err, source.ErrMissing)
 	if err != nil && !isGone {
 		return removed, err
 	}
-	wasListed, releaseErr := lag.Release(ctx, store, append([]string{name}, removed...))
+	for _, name := range append([]string{name}, removed...) {
+		ended = append(ended, slices.DeleteFunc(known.Named(name), func(h lag.Hold) bool { return !isSubscriptionOf(h, topic) })...)
+	}
+	releaseErr := lag.Release(ctx, hs.Store, ended...)
 	switch {
-	case isGone && wasListed:
+	case isGone && len(ended) > 0:
 		return []string{}, releaseErr
 	case errors.Is(releaseErr, objstore.ErrDenied): // removing it has never needed to write the store
 		return removed, err
 	}
 	return removed, cmp.Or(err, releaseErr)
+}
+
+// isSubscriptionOf reports whether a hold is a subscription of a topic, or of the topic for one of its partitions.
+func isSubscriptionOf(h lag.Hold, topic string) bool {
+	partition, hasPrefix := strings.CutPrefix(h.Topic, topic)
+	return h.Topic != "" && hasPrefix && (partition == "" || strings.HasPrefix(partition, "-partition-"))
+}
+
+// abandoned returns the holds of a name that no sync reads.
+func (hs Holds) abandoned(ctx context.Context, reports lag.Reports, name string) []lag.Hold {
+	if len(reports.Holds().Named(name)) == 0 {
+		return nil
+	}
+	var topics []string
+	for topic, err := range manifest.Names(ctx, hs.Store) {
+		if err != nil {
+			return nil
+		}
+		topics = append(topics, topic)
+	}
+	return slices.DeleteFunc(reports.Abandoned(topics, hs.Now), func(h lag.Hold) bool { return h.Name != name })
+}
+
+// Forget takes a hold off the list of problems, and leaves it on its server. Of several with the name, it prefers those that no sync
+// reads, and then those at the address from.
+func (hs Holds) Forget(ctx context.Context, name, from string) error {
+	reports, err := lag.Read(ctx, hs.Store)
+	if err != nil {
+		return err
+	}
+	meant := hs.abandoned(ctx, reports, name)
+	if len(meant) == 0 {
+		meant = reports.Holds().Named(name)
+	}
+	if len(meant) == 0 {
+		return source.Missing(fmt.Errorf("no sync of this store has used %q", name))
+	}
+	if atAddress := slices.DeleteFunc(slices.Clone(meant), func(h lag.Hold) bool { return os.ExpandEnv(h.From) != from }); len(atAddress) > 0 {
+		meant = atAddress
+	}
+	return lag.Release(ctx, hs.Store, meant...)
+}
+
+// Retire removes a hold that no topic needs any more, if it is certainly this store's. Otherwise it returns why the hold stays.
+// isRemoved is false if it was gone already.
+func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays string, _ error) {
+	if h.Store != hs.Location {
+		return false, "it was last read by the store " + h.Store, nil
+	}
+	option := "slot"
+	if h.Topic != "" {
+		option = "pulsar-subscription"
+	}
+	o := source.Options{From: os.ExpandEnv(h.From)}
+	if err := drivers.Set(&o, option, h.Name); err != nil {
+		return false, "", err
+	}
+	drivers.Complete(&o, "", os.Getenv)
+	isAtItsServer := false
+	approve := func(found source.Slot) error {
+		isAtItsServer = found.ID == h.ID
+		switch {
+		case !isAtItsServer:
+			stays = "its address leads to another server now"
+		case found.HasOtherReader:
+			stays = "something else has read it since this store has"
+		default:
+			return nil
+		}
+		return errors.New(stays)
+	}
+	_, err := drivers.Unsubscribe(ctx, h.Topic, o, source.Env{Store: hs.Store}, approve)
+	isGone := isAtItsServer && errors.Is(err, source.ErrMissing)
+	switch {
+	case stays != "":
+		return false, stays, nil
+	case err != nil && !isGone:
+		return false, "", err
+	}
+	return !isGone, "", lag.Release(ctx, hs.Store, h)
 }

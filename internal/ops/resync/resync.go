@@ -322,7 +322,7 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 		o.Source = base.LogName(o.Source)
 	}
 	s.match.Options = o
-	s.env.Store, s.env.Topics = s.store, manifest.Env{Now: r.env.Topics.Now, Sleep: r.env.Topics.Sleep}
+	s.env.Store, s.env.Topics = s.store, manifest.Env{Now: r.env.Topics.Now, Sleep: r.env.Topics.Sleep, MaxMemory: r.env.Topics.MaxMemory, Pages: r.env.Topics.Pages}
 	s.env.ResyncOf, s.env.OnKeyChange, s.env.Omit = base, source.RekeyOrReplace, sieve.omits
 	s.env.RejectsOf = &source.RejectsOf{Topic: r.topic, Env: r.env}
 	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back

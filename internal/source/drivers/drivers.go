@@ -113,9 +113,9 @@ func Ingest(ctx context.Context, topic string, o source.Options, env source.Env)
 // Unsubscribe removes the subscription that a topic has at a source, and returns its name. If the partitions of the source go to
 // topics of their own, it removes those of all. The topics need not exist if the options name the subscription. Errors
 // are a source.UsageError, source.ErrMissing, and those of package failure.
-func Unsubscribe(ctx context.Context, topic string, o source.Options, env source.Env) (removed []string, _ error) {
+func Unsubscribe(ctx context.Context, topic string, o source.Options, env source.Env, approve func(source.Slot) error) (removed []string, _ error) {
 	if driver, ok := For(&o).(source.Unsubscriber); ok {
-		name, err := driver.Unsubscribe(ctx, source.NewJob(o, env), topic)
+		name, err := driver.Unsubscribe(ctx, source.NewJob(o, env), topic, approve)
 		return []string{name}, err
 	}
 	if err := Validate(&o); err != nil {

@@ -110,7 +110,7 @@ type target struct {
 	*source.Import
 	log *Log
 
-	newest heading // of the last new file that continues the topic; see lostcolumns.go
+	headings newHeadings // see lostcolumns.go
 
 	width       int            // the most columns that a file without a header has had; see width.go
 	leastWidths map[string]int // that files must have, by their IDs

@@ -2,6 +2,8 @@ package files
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,34 +15,81 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// A table keeps a column that its newest file lacks, with nulls in the new rows. That is right, but queries of the column are not, so the
-// topic lists it as a problem. It remembers the columns that it has listed, so that each is listed once.
-var lostColumns = hidden.JSON[[]string]("lost columns")
+// A table keeps a column that a new file lacks, with nulls in the new rows. That is right, but queries of the column are not, so the topic
+// lists it as a problem. It remembers the columns that it has listed, so that each loss is listed once.
+var lostColumns = hidden.JSON[columnLosses]("lost columns")
 
-// noteLostColumns compares the table with the newest file, after that was imported. isExport says that the file has all rows.
+// columnLosses has the columns that files have lacked, by name.
+type columnLosses map[string]columnLoss
+
+type columnLoss struct {
+	IsLost  bool `json:"lost,omitzero"`
+	Returns int  `json:"returns,omitzero"` // how often a later file of changes had it again
+}
+
+// optionalAfter is how often a column returns before it counts as one that files have only at times. Its loss is then no news.
+const optionalAfter = 2
+
+// follow notes that a file has some columns and lacks others. It returns those whose loss is news.
+func (losses columnLosses) follow(present, absent []string, isExport bool) (news []string) {
+	for name, loss := range losses {
+		switch {
+		case !loss.IsLost || !hasColumn(present, name):
+		case isExport:
+			delete(losses, name)
+		default:
+			losses[name] = columnLoss{Returns: min(loss.Returns+1, optionalAfter)}
+		}
+	}
+	for _, name := range absent {
+		if loss := losses[name]; !loss.IsLost && loss.Returns < optionalAfter {
+			losses[name] = columnLoss{IsLost: true, Returns: loss.Returns}
+			news = append(news, name)
+		}
+	}
+	return news
+}
+
+// newHeadings has the headings of the new files that continue the topic, in order. Equal neighbours count once.
+type newHeadings struct {
+	before []string // the columns of the table
+	list   []heading
+}
+
+func (n *newHeadings) add(table, next heading) {
+	if len(n.list) == 0 {
+		n.before = table.columns
+	} else if last := &n.list[len(n.list)-1]; slices.Equal(last.columns, next.columns) && last.isSparse == next.isSparse {
+		return
+	}
+	n.list = append(n.list, next)
+}
+
+// noteLostColumns compares the table with the new files, after they were imported. isExport says that the one file has all rows.
 func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
-	next := t.newest
-	showsAllColumns := !next.isSparse || (isExport && next.isWhole)
-	if !next.tells() || !showsAllColumns || t.Env.ResyncOf != nil || t.Format.Value != "" {
+	headings, known := t.headings.list, t.headings.before
+	t.headings = newHeadings{}
+	showsAllColumns := func(h heading) bool { return !h.isSparse || (isExport && h.isWhole) }
+	if !slices.ContainsFunc(headings, showsAllColumns) || t.Env.ResyncOf != nil || t.Format.Value != "" {
 		return nil
 	}
 	table, err := fileProbe{ctx, t}.topicColumns()
 	if err != nil {
 		return err
 	}
-	given, _ := columns.Parse(t.Latest.Settings.Schema) // the topic has accepted it
-	sent, err := t.Latest.DeclaredTypes(ctx)
+	for _, h := range headings { // the table gets their columns only when it is published
+		for _, name := range h.columns {
+			if !hasColumn(table.columns, name) {
+				table.columns = append(table.columns, name)
+			}
+		}
+	}
+	expected, err := t.columnsFromFiles(ctx, table.columns)
 	if err != nil {
 		return err
 	}
-	lost := slices.DeleteFunc(table.columns, func(name string) bool {
-		isConstant := slices.ContainsFunc(next.constants, func(c format.Constant) bool { return colname.Same(c.Name, name) })
-		isGiven := slices.ContainsFunc(given.Columns(), func(c columns.Column) bool { return colname.Same(c.Name, name) })
-		wasSent := slices.ContainsFunc(sent.Fields, func(f declared.Field) bool { return colname.Same(f.Name, name) })
-		return hasColumn(next.columns, name) || hasColumn(t.Format.Drop, name) || isConstant || (isGiven && !wasSent)
-	})
 	stored, isStored, err := t.Latest.Source(ctx, lostColumns.Name())
-	if err != nil || (len(lost) == 0 && !isStored) {
+	if err != nil {
 		return err
 	}
 	listed, err := lostColumns.Load(func(name string) (hidden.Item, bool, error) {
@@ -49,19 +98,46 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 	if err != nil {
 		return err
 	}
-	news := slices.DeleteFunc(slices.Clone(lost), func(name string) bool { return hasColumn(listed.V, name) })
-	if !isExport { // files of changes may take turns in having a column
-		lost = slices.Concat(listed.V, news)
+
+	losses := make(columnLosses)
+	maps.Copy(losses, listed.V)
+	var reasons []string
+	for i, h := range headings {
+		if i == len(headings)-1 { // the table also has the columns of the files that were not compared
+			known = table.columns
+		}
+		absent := slices.DeleteFunc(slices.Clone(expected), func(name string) bool {
+			isConstant := slices.ContainsFunc(h.constants, func(c format.Constant) bool { return colname.Same(c.Name, name) })
+			return !showsAllColumns(h) || !hasColumn(known, name) || hasColumn(h.columns, name) || isConstant
+		})
+		if news := losses.follow(h.columns, absent, isExport); len(news) > 0 {
+			reasons = append(reasons, fmt.Sprintf("%s lacks %s, which is null in its rows", h.name, strings.Join(news, ", ")))
+		}
+		known = slices.Concat(known, h.columns)
 	}
-	if len(news) == 0 && len(lost) == len(listed.V) {
+	if maps.Equal(losses, listed.V) {
 		return nil
 	}
-	if len(news) > 0 {
-		t.Doubts.Raise(manifest.DoubtLostColumn, "%s lacks %s, which is null in its rows", next.name, strings.Join(news, ", "))
+	if len(reasons) > 0 {
+		t.Doubts.Raise(manifest.DoubtLostColumn, "%s", strings.Join(reasons[max(0, len(reasons)-3):], "; "))
 	}
-	record, err := sourceOfRecord(lostColumns, lost, listed.Revision+1)
+	record, err := sourceOfRecord(lostColumns, losses, listed.Revision+1)
 	if err != nil {
 		return err
 	}
 	return t.CommitState(ctx, manifest.Append{Sources: []manifest.Source{record}})
+}
+
+// columnsFromFiles returns those of a table's columns that files have sent, and that are still wanted.
+func (t *target) columnsFromFiles(ctx context.Context, names []string) ([]string, error) {
+	given, _ := columns.Parse(t.Latest.Settings.Schema) // the topic has accepted it
+	sent, err := t.Latest.DeclaredTypes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		isGiven := slices.ContainsFunc(given.Columns(), func(c columns.Column) bool { return colname.Same(c.Name, name) })
+		wasSent := slices.ContainsFunc(sent.Fields, func(f declared.Field) bool { return colname.Same(f.Name, name) })
+		return hasColumn(t.Format.Drop, name) || (isGiven && !wasSent)
+	}), nil
 }

@@ -63,7 +63,8 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 		return
 	}
 	p := fileProbe{ctx, t}
-	last, _ := p.topicColumns()
+	table, _ := p.topicColumns()
+	last := table
 	if !last.tells() && len(earlier)+len(files) < 2 {
 		return
 	}
@@ -80,7 +81,7 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			doubt := last.misfit(next)
 			t.raise(doubt)
 			if doubt.Kind == "" {
-				t.newest = next
+				t.headings.add(table, next)
 			}
 		}
 		last, earlier = next, nil

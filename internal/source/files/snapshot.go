@@ -58,7 +58,9 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	if _, err := t.applySnapshot(ctx, working, p.files, settings, in.isSet); err != nil {
 		return err
 	}
-	t.newest.isWhole = t.newest.isWhole && len(p.files) == 1
+	for i := range t.headings.list {
+		t.headings.list[i].isWhole = t.headings.list[i].isWhole && len(p.files) == 1
+	}
 	return t.noteLostColumns(working, true)
 }
 

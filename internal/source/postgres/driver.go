@@ -54,6 +54,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 )
 
@@ -189,6 +190,7 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	if err != nil {
 		return nil, err
 	}
+	t.address = t.address.WithMemory(limits.Memory(shared.MaxMemory))
 	if t.method == bySelect {
 		return discoverSelectable(ctx, t, o, shared)
 	}
@@ -254,7 +256,7 @@ type member interface {
 }
 
 func (d Driver) ingestOnce(ctx context.Context, job *source.Job, topic string) error {
-	var shared source.Shared
+	shared := source.Shared{MaxMemory: job.Env.Topics.MaxMemory}
 	defer shared.Close()
 	description, err := d.Describe(job.Options)
 	if err != nil {
@@ -287,7 +289,7 @@ func (d Driver) ingestOnce(ctx context.Context, job *source.Job, topic string) e
 }
 
 // Unsubscribe drops the slot that the options name, or else the one of the topic. It needs no publication.
-func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string) (name string, _ error) {
+func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string, approve func(source.Slot) error) (name string, _ error) {
 	t, err := parse(&job.Options)
 	if err != nil {
 		return "", err
@@ -298,7 +300,7 @@ func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string) (n
 		}
 	}
 	isNamed := job.Value(slotOption) != "" || t.publication == ""
-	return t.slot, dropSlot(ctx, job.Env.Store, t, topic, isNamed)
+	return t.slot, dropSlot(ctx, job.Env.Store, t, topic, isNamed, approve)
 }
 
 func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, error) {

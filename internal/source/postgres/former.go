@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -307,8 +308,8 @@ func (f *feed) checkFormerRoots() error {
 		mayBeInWindow := t.current.isRemembered && !t.isRetired() && f.window.gapOf(t.loaded) == ""
 		if mayBeInWindow && slices.ContainsFunc(t.current.PartOIDs, t.hasOutlived) {
 			return fmt.Errorf("%w: the table %s was dropped after a partition was detached from it, and Postgres 14 would crash if it sent a later change "+
-				"of that partition. Drop the slot with `compact unsubscribe --from ADDRESS --publication %s`; the next cycle then repairs all tables",
-				server.ErrSetup, t.former.name, f.publication)
+				"of that partition. Drop the slot with %w; the next cycle then repairs all tables",
+				server.ErrSetup, t.former.name, commandline.Run("compact unsubscribe --from ADDRESS --slot "+f.slot, ""))
 		}
 	}
 	return nil

@@ -82,7 +82,7 @@ func (r *importer) loadState(ctx context.Context, a *appender.Appender) (err err
 	if r.run != nil {
 		return ingest.ErrSourceMoved
 	}
-	r.run, r.start, r.memory = a, a.Version(), limits.MemoryOf(ctx)
+	r.run, r.start, r.memory = a, a.Version(), limits.Memory(r.to.Env.Topics.MaxMemory)
 	r.state, err = stateOf(ctx, r.start, r.feed.progress)
 	return err
 }

@@ -328,7 +328,7 @@ func (w *window) gapOf(s state) string {
 		return "the topic has not followed the table while that had another name, or was a partition"
 	case at < w.confirmed && s.cursor.Slot != w.slot && s.cursor.Select == nil:
 		return fmt.Sprintf("the topic was read through the replication slot %s, and then through %s, whose source has replaced its rows; check the database "+
-			"and the publication in the sync file. The slot that no sync reads keeps WAL until you drop it with `compact unsubscribe --from ADDRESS --slot SLOT`", s.cursor.Slot, w.slot)
+			"and the publication in the sync file. The slot that no sync reads keeps WAL until you drop it", s.cursor.Slot, w.slot)
 	case at < w.confirmed && w.isNewSlot:
 		return fmt.Sprintf("the replication slot %s was lost or is new, so the changes from %s to %s cannot be read", w.slot, at, w.confirmed)
 	case at < w.confirmed:

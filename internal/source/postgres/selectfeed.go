@@ -152,7 +152,7 @@ func (f *selectFeed) warnOfFormerSlots(ctx context.Context) error {
 		}
 		if isLeft || isUnseen {
 			f.pass.Env.Log.Warn("the method select needs no replication slot, and one that nothing reads fills the disk of Postgres; "+
-				"drop it on the primary, as the role that has made it", "command", "compact unsubscribe --from ADDRESS --slot "+was.FormerSlot)
+				"drop it on the primary with compact unsubscribe, as the role that has made it", "slot", was.FormerSlot)
 		}
 	}
 	return nil

@@ -92,6 +92,15 @@ func (f *feed) checkSlotServer() error {
 		failure.ErrUnreachable, reached, f.slot, attributes, commandline.Run("compact sync FILE --resync TOPIC", ""))
 }
 
+// lag returns the lag of a table that has no changes left.
+func (f *feed) lag() source.Lag {
+	l := source.Lag{IsKnown: true, Retained: f.retained}
+	if former := f.window.formerSystem; former != "" {
+		l.Slot, l.FormerSlot = source.SlotID(f.window.system, f.slot), source.SlotID(former, f.slot)
+	}
+	return l
+}
+
 func (f *feed) ownsSlot() bool {
 	return f.progress.exists() || f.progress.isClaimed || slices.ContainsFunc(f.members, func(t *table) bool {
 		return t.loaded.cursor != nil && t.loaded.cursor.System == f.identity.System && t.loaded.cursor.Slot == f.slot
@@ -310,20 +319,15 @@ func (f *feed) neededByOthers(ctx context.Context) (manifest.LSN, error) {
 }
 
 // dropSlot drops a slot, and what the store knows of it. It drops that of another store only if the user has named it.
-func dropSlot(ctx context.Context, store objstore.Store, t target, topic string, isNamed bool) error {
+func dropSlot(ctx context.Context, store objstore.Store, t target, topic string, isNamed bool, approve func(source.Slot) error) error {
 	conn, err := t.address.Connect(ctx)
 	if err != nil {
 		return classify(err)
 	}
 	defer conn.Close()
 	slot, err := conn.Slot(ctx, t.slot)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !slot.Exists:
-		return source.Missing(fmt.Errorf("there is no replication slot %s; the view pg_replication_slots lists those that exist", t.slot))
-	case !slot.IsUsable:
-		return errForeignSlot(t.slot)
 	}
 	identity, err := conn.Identify(ctx)
 	if err != nil {
@@ -337,7 +341,16 @@ func dropSlot(ctx context.Context, store objstore.Store, t target, topic string,
 	if err != nil {
 		return err
 	}
-	if !p.exists() && !p.isClaimed && !isNamed {
+	isAsLeft := p.exists() && slot.Confirmed <= p.Through
+	if err := approve(source.Slot{ID: source.SlotID(identity.System, t.slot), Name: t.slot, HasOtherReader: slot.Exists && !isAsLeft}); err != nil {
+		return err
+	}
+	switch {
+	case !slot.Exists:
+		return source.Missing(fmt.Errorf("there is no replication slot %s; the view pg_replication_slots lists those that exist", t.slot))
+	case !slot.IsUsable:
+		return errForeignSlot(t.slot)
+	case !p.exists() && !p.isClaimed && !isNamed:
 		return source.Usagef("the replication slot %s does not belong to this store", t.slot).WithHint("check the store; to drop the slot all the same, add {slot %s}", t.slot)
 	}
 	if err := conn.DropSlot(ctx, t.slot); err != nil {

@@ -254,7 +254,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 
 // backlog counts the changes in the spool, and estimates the rows to copy.
 func (t *table) backlog(p *plan) source.Lag {
-	b := source.Lag{IsKnown: true, Retained: t.feed.retained}
+	b := t.feed.lag()
 	if p.isAhead || p.retires {
 		return b
 	}
@@ -340,7 +340,7 @@ func (t *table) runImport(ctx context.Context, to *source.Import, settings inges
 	if err == nil && to.Result.State == ingest.Empty && try.hasCursor() {
 		to.Result.State = ingest.AlreadyIngested
 	}
-	to.Result.Lag = source.Lag{IsKnown: true, Retained: t.feed.retained}
+	to.Result.Lag = t.feed.lag()
 	return err
 }
 

@@ -180,7 +180,7 @@ func TestRealUnsubscribeRemovesOnlyTheSubscriptionOfItsTopic(t *testing.T) {
 			m.sync()
 			m.withNewStore().ingest("merge-partitions")
 			for range 2 {
-				_, err := drivers.Unsubscribe(t.Context(), "t", source.Options{From: m.from()}, source.Env{Store: m.store})
+				_, err := drivers.Unsubscribe(t.Context(), "t", source.Options{From: m.from()}, source.Env{Store: m.store}, nil)
 				m.must(err)
 				for _, partition := range m.logs() {
 					if left := slices.Collect(maps.Keys(partition.State().Cursors)); !slices.Equal(left, []string{mirrorSubscription}) {

@@ -1,6 +1,7 @@
 // Package commandline writes the commands that advice tells users to run, so that they work when they are pasted.
 //
-// Advice is written as a template, such as "run `compact repair TOPIC`". TOPIC stands for the topic, and FILE for the sync file.
+// Advice is written as a template, such as "run `compact repair TOPIC`". TOPIC stands for the topic, FILE for the sync file, and
+// ADDRESS for the address of the source.
 // Sync.Fill adds the program, the sync file and the store. An error wraps its commands as values; see Run.
 package commandline
 
@@ -23,6 +24,8 @@ type Sync struct {
 
 	Store        string // the address for --store; "": a sync file or the environment has it
 	FileHasStore bool   // commands that read no source need File, too
+
+	From string // the address of the source as a word for a shell, without secrets; "": it is not known
 
 	isRemote bool
 }
@@ -84,6 +87,9 @@ func (s Sync) write(program, verb, topic string, words []string) string {
 	}
 
 	words = slices.DeleteFunc(slices.Clone(words), func(word string) bool { return word == "FILE" && verb == "sync" })
+	if at := slices.Index(words, "ADDRESS"); at > 0 && words[at-1] == "--from" && s.From != "" {
+		words[at] = s.From
+	}
 	at := slices.Index(words, "TOPIC")
 	if at >= 0 && topic != "" {
 		words[at] = shell.Quote(topic)

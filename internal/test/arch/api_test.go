@@ -156,6 +156,7 @@ var formerPaths = strings.NewReplacer(
 var unpromised = []string{
 	"internal/decode/shred.Batch", "internal/decode/evolution.Schema", "internal/decode/rows.Batching", "internal/limits.Memory",
 	"ingest/format.SumKind", "ingest/format.ColumnBatch", "internal/util/opaque.Value",
+	"internal/preview.Channel", "internal/util/keypages.Handover",
 }
 
 var formerWrapper = regexp.MustCompile(regexp.QuoteMeta(top) + `/internal/util/opaque\.Value\[([^]]+)]`)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
@@ -95,6 +96,9 @@ func TestASlotThatPgUpgradeCarriesOverStaysOurs(t *testing.T) {
 			for _, r := range d.Sync("") {
 				d.Equal("the state of "+r.Topic, []any{r.State, r.Health, r.Repair}, "[up_to_date ok ]")
 			}
+			reports, err := lag.Read(t.Context(), d.Store)
+			d.Must(err)
+			d.Equal("the slots that nothing reads", reports.Abandoned([]string{"public.t", "public.p"}, d.Now()), "[]")
 		})
 	}
 }

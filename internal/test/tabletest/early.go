@@ -18,11 +18,11 @@ import (
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
-// publishDuring publishes a topic while meanwhile runs, which gets the context that passes a preview.
-func (w *world) publishDuring(topic *manifest.Topic, meanwhile func(context.Context) error) {
+// publishDuring publishes a topic while meanwhile runs, which gets the channel for its preview.
+func (w *world) publishDuring(topic *manifest.Topic, meanwhile func(*preview.Channel) error) {
 	w.Helper()
-	ctx := preview.With(context.Background())
-	overlap := &publish.Overlap{Meanwhile: func() error { return meanwhile(ctx) }}
+	ctx, early := context.Background(), preview.New()
+	overlap := &publish.Overlap{Meanwhile: func() error { return meanwhile(early) }, Preview: early}
 	_, err := publish.Run(ctx, topic, w.table, publish.Options{Log: w.format.Log(w.table, Address), Changed: w.Head(), Overlap: overlap})
 	w.Must(err)
 }
@@ -34,7 +34,8 @@ func APreviewNeverChangesTheTable(t *testing.T, format Format) {
 		for range rapid.IntRange(2, 8).Draw(t, "runs") {
 			w.append(drawMessages(t)...)
 			interference := rapid.SampledFrom([]string{"none", "none", "other rows", "compaction", "setting", "publish"}).Draw(t, "interference")
-			w.publishDuring(w.Topic.Topic, func(ctx context.Context) error {
+			w.publishDuring(w.Topic.Topic, func(early *preview.Channel) error {
+				ctx := context.Background()
 				if interference == "other rows" { // as from a run that then loses against another
 					var whole []manifest.Segment
 					originals, err := manifest.Collect(w.Head().Originals(ctx, manifest.All))
@@ -42,9 +43,9 @@ func APreviewNeverChangesTheTable(t *testing.T, format Format) {
 					for _, s := range originals {
 						whole = append(whole, *s)
 					}
-					preview.Offer(ctx, whole)
+					early.Offer(whole)
 				}
-				_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{})
+				_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{Preview: early})
 				w.Must(err)
 				switch interference {
 				case "compaction":
@@ -78,11 +79,12 @@ func APreviewIsReadOnlyOnce(t *testing.T, format Format) {
 			}
 			return fault.None
 		})
-		w.publishDuring(w.Through(counted), func(ctx context.Context) error {
+		w.publishDuring(w.Through(counted), func(early *preview.Channel) error {
+			ctx := context.Background()
 			if !hasPreview {
 				ctx = context.Background()
 			}
-			_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{})
+			_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{Preview: early})
 			if err == nil && hasPreview {
 				<-isRead
 			}
@@ -103,8 +105,9 @@ func APreviewIsDroppedIfTheColumnsChange(t *testing.T, format Format) {
 	w.mustPublish()
 	w.append(`b={"x":2,"p":"` + padding + `"}`)
 	w.append(`c={"x":"three","p":"` + padding + `"}`)
-	w.publishDuring(w.Topic.Topic, func(ctx context.Context) error {
-		_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{})
+	w.publishDuring(w.Topic.Topic, func(early *preview.Channel) error {
+		ctx := context.Background()
+		_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{Preview: early})
 		return err
 	})
 	snapshot, err := format.Log(w.table, Address).Latest(t.Context())

@@ -3,43 +3,40 @@
 package preview
 
 import (
-	"context"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-type contextKey struct{}
-
-// With returns a context that passes one preview from Offer to Await.
-func With(ctx context.Context) context.Context {
-	return context.WithValue(ctx, contextKey{}, make(chan []manifest.Segment, 1))
+// Channel passes one preview from a compaction to a publish. A nil Channel passes none.
+type Channel struct {
+	segments chan []manifest.Segment
 }
 
-func channelOf(ctx context.Context) chan []manifest.Segment {
-	c, _ := ctx.Value(contextKey{}).(chan []manifest.Segment)
-	return c
-}
+// New returns a Channel for one compaction.
+func New() *Channel { return &Channel{make(chan []manifest.Segment, 1)} }
 
-// Offer passes on copies of new compacted segments, if the context takes them. It leaves out those that cannot be read yet.
-func Offer(ctx context.Context, segments []manifest.Segment) {
+// Offer passes on copies of new compacted segments. It leaves out those that cannot be read yet, and never blocks.
+func (c *Channel) Offer(segments []manifest.Segment) {
+	if c == nil {
+		return
+	}
 	readable := slices.DeleteFunc(slices.Clone(segments), func(s manifest.Segment) bool {
-		return s.Object == "" || s.Deletions != nil && s.Deletions.Inline == nil
+		return s.Object == "" || (s.Deletions != nil && s.Deletions.Inline == nil)
 	})
 	for i := range readable {
 		readable[i].LiveIndex = nil
 	}
 	select {
-	case channelOf(ctx) <- readable:
+	case c.segments <- readable:
 	default:
 	}
 }
 
-// Await returns the segments of the first Offer, which must follow. It returns nil at once if the context passes no preview.
-func Await(ctx context.Context) []manifest.Segment {
-	c := channelOf(ctx)
+// Await returns the segments of the first Offer, which must follow. A nil Channel returns nil at once.
+func (c *Channel) Await() []manifest.Segment {
 	if c == nil {
 		return nil
 	}
-	return <-c
+	return <-c.segments
 }

@@ -90,6 +90,7 @@ func (e *UnknownError) Error() string {
 
 // Is reports whether target is ErrUnknown or manifest.ErrVersionNotFound.
 func (e *UnknownError) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
 	return errors.Is(ErrUnknown, target) || errors.Is(manifest.ErrVersionNotFound, target)
 }
 

@@ -1,7 +1,6 @@
 package limits
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"runtime/debug"
@@ -36,19 +35,6 @@ const (
 
 // AlwaysFits is the size of a record that no limit refuses. A very low one is passed then, as it is by other things.
 const AlwaysFits = 8 << 20
-
-type memoryKey struct{}
-
-// WithMemory returns a context for the jobs of a process with a limit. That is the whole limit, also if they share it.
-func WithMemory(ctx context.Context, limit int64) context.Context {
-	return context.WithValue(ctx, memoryKey{}, Memory(limit))
-}
-
-// MemoryOf returns the limit of WithMemory, or 0.
-func MemoryOf(ctx context.Context) Memory {
-	m, _ := ctx.Value(memoryKey{}).(Memory)
-	return m
-}
 
 // SafeBytes returns the size up to which a record is expected to fit.
 func (m Memory) SafeBytes() int64 { return m.share(usualBaseBytes, usualCopies) }

@@ -366,9 +366,6 @@ function answers(d, wrong) {
 			d.messages > 0 && d.last_message > 0 && ` The last one came ${ago(d.last_message)}.`),
 		answer("How does it grow?", null, !d.days_seen ? "Too early" : d.day_bytes ? ["+" + bytes(d.day_bytes), h("small", null, " a day")] : "Not now",
 			!d.days_seen ? "It takes a day after the first load to tell." : d.day_bytes ? `${messages(d.day_messages)} a day, over the last ${lastDays(d.days_seen)}.` : `No messages came in the last ${lastDays(d.days_seen)}.`),
-		answer("What did it save?", null, d.saved == null ? "–" : percent(d.saved),
-			d.messages === 0 ? "There is nothing to compact." : d.saved == null ? `Old messages were deleted. Readers of the state read ${bytes(d.state_bytes)}.` :
-				`of the messages. Readers of the state read ${bytes(d.state_bytes)}, not ${bytes(d.originals.bytes)}.`),
 		wrong,
 		cost(d));
 }
@@ -593,7 +590,8 @@ async function showTopic(name) {
 		const letters = activity.groups.filter(g => g.letters).map(g => noteBox({level: "wait", title: `The group ${g.name} has ${plural(g.letters, "dead letter")}`, text: "Its workers could not process these messages. To list them:", command: g.command}));
 		later.replaceChildren(...[...letters, ...all.filter(n => n.level === "new").map(noteBox), sourcesTable(state), cyclesTable(state), groupsTable(activity), runsTable(activity)].filter(Boolean),
 			h("section", {class: "card section"}, h("header", null, h("h2", null, "Settings"), h("span", {class: "soft"}, "Change them with ", h("code", null, "compact set"))),
-				h("div", {class: "settings"}, d.settings.map(text => h("code", null, plain(text))))));
+				h("div", {class: "settings"}, d.settings.filter(text => text !== "publish=false") // a sync publishes without it
+					.map(text => h("code", null, plain(text))))));
 	} catch (error) {
 		const box = problem(error, "This topic cannot be read");
 		if (box) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -19,7 +21,29 @@ type Hold struct {
 	// Topic is the one topic that a subscription is for. It is empty for a slot, which topics share.
 	Topic string `json:"topic,omitempty"`
 
+	// Store is the address of the store that has used it last. A copy of the store can tell by it that the hold is not its own.
+	Store string `json:"store,omitempty"`
+
+	// FormerID is that of a slot before pg_upgrade. Idle topics still have it.
+	FormerID string `json:"former_id,omitempty"`
+
 	Schedule Schedule `json:"-"` // that has used it last
+
+	// IsReplaced says that From now leads to another server, where a sync uses a hold of the same name. Abandoned sets it.
+	IsReplaced bool `json:"-"`
+}
+
+// HoldIn returns the hold through which a version of a topic was read, or the zero value. It lacks the addresses.
+func HoldIn(m *manifest.Manifest) Hold {
+	if pg := m.Postgres; pg != nil && pg.Select == nil {
+		return Hold{ID: source.SlotID(pg.System, pg.Slot), Name: pg.Slot}
+	}
+	for _, s := range m.Merged {
+		if s.Pulsar != nil {
+			return Hold{ID: s.Topic + "/" + s.Pulsar.Subscription, Name: s.Pulsar.Subscription, Topic: m.Name}
+		}
+	}
+	return Hold{}
 }
 
 // Uses notes the hold of a topic, which is zero if it has none. It is called after Imported.
@@ -27,52 +51,90 @@ func (b *Board) Uses(topic, from string, h Hold) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, isOwn := b.sources[pair{topic, from}]
-	if _, isKnown := b.holds[h.ID]; !isOwn || (s.Hold == h.ID && (isKnown || h.ID == "")) {
+	if !isOwn {
 		return
 	}
-	s.Hold = h.ID
-	b.sources[pair{topic, from}] = s
-	b.hasNews = true
-	if h.ID != "" {
+	if s.Hold != h.ID {
+		s.Hold = h.ID
+		b.sources[pair{topic, from}] = s
+		b.hasNews = true
+	}
+	known, isKnown := b.holds[h.ID]
+	h.FormerID = cmp.Or(h.FormerID, known.FormerID)
+	if h.ID != "" && (!isKnown || h.Store != known.Store || h.FormerID != known.FormerID) {
 		b.holds[h.ID] = h
+		b.hasNews = true
 	}
 }
 
-// Abandoned returns the holds that syncs have used, and that none of some topics uses any more.
-func (all Reports) Abandoned(topics []string, now time.Time) []Hold {
-	holds := make(map[string]Hold)
+// Holds has holds by their IDs. One that pg_upgrade has moved is there under both.
+type Holds map[string]Hold
+
+// Holds returns all that syncs have used, and that were not released.
+func (all Reports) Holds() Holds {
+	holds := make(Holds)
 	for _, r := range all.since(report{}) {
 		for id, h := range r.Holds {
 			h.ID, h.Schedule = id, r.Schedule
 			holds[id] = h
 		}
 	}
+	for _, h := range holds.sorted() {
+		if h.FormerID != "" {
+			holds[h.FormerID] = h
+		}
+	}
+	return holds
+}
+
+// Named returns the holds with a name.
+func (holds Holds) Named(name string) []Hold {
+	return slices.DeleteFunc(holds.sorted(), func(h Hold) bool { return h.Name != name })
+}
+
+func (holds Holds) sorted() []Hold {
+	list := slices.SortedFunc(maps.Values(holds), func(a, b Hold) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(list, func(a, b Hold) bool { return a.ID == b.ID })
+}
+
+// Abandoned returns the holds that syncs have used, and that none of some topics uses any more.
+func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) {
+	holds := all.Holds()
 	if len(holds) == 0 {
 		return nil
 	}
+	used := make(Holds)
 	for _, topic := range topics {
-		if s, _, _ := all.sourceOf(topic, now); !s.IsRemoved {
-			delete(holds, s.Hold)
+		s, _, _ := all.sourceOf(topic, now)
+		if h, isKnown := holds[s.Hold]; isKnown && !s.IsRemoved {
+			used[h.ID] = h
 		}
 	}
-	return slices.SortedFunc(maps.Values(holds), func(a, b Hold) int { return cmp.Compare(a.ID, b.ID) })
+	for _, h := range holds.sorted() {
+		if _, isUsed := used[h.ID]; !isUsed {
+			h.IsReplaced = slices.ContainsFunc(used.Named(h.Name), func(other Hold) bool { return other.From == h.From })
+			abandoned = append(abandoned, h)
+		}
+	}
+	return abandoned
 }
 
-// HoldOf returns the ID of the hold that a topic has used last, or "".
-func (all Reports) HoldOf(topic string, now time.Time) string {
-	s, _, _ := all.lastRead(topic, now)
-	return s.Hold
-}
-
-// Release forgets the holds with some names, and reports whether there were any. A cycle that still uses one brings it back.
-func Release(ctx context.Context, store objstore.Store, names []string) (hasReleased bool, _ error) {
+// Release forgets some holds. A cycle that still uses one brings it back.
+func Release(ctx context.Context, store objstore.Store, holds ...Hold) error {
+	if len(holds) == 0 {
+		return nil
+	}
 	found, err := load(ctx, store, "")
 	if err != nil {
-		return false, err
+		return err
 	}
-	return found.edit(ctx, store, func(r *report) bool {
+	_, err = found.edit(ctx, store, func(r *report) bool {
 		had := len(r.Holds)
-		maps.DeleteFunc(r.Holds, func(_ string, h Hold) bool { return slices.Contains(names, h.Name) })
+		for _, h := range holds {
+			delete(r.Holds, h.ID)
+			delete(r.Holds, h.FormerID)
+		}
 		return len(r.Holds) < had
 	})
+	return err
 }

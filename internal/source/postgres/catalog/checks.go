@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
 // refusalOf returns Table.Refusal.
@@ -68,9 +70,9 @@ func (r *reader) checkConversion(root *relation, leaves []*relation) error {
 	for _, leaf := range leaves {
 		if slices.ContainsFunc(r.attributes[leaf.OID], isMoved) {
 			return fmt.Errorf("%w: the partition %s stores its columns at other positions than %s, and Postgres 14 can crash when it sends such rows under the name of their table. "+
-				"Changes that were made so far can cause that, too, so drop the slot if there is one, with `compact unsubscribe --from ADDRESS --publication %[4]s`. "+
-				"Then use Postgres 15 or later, make the partition again with PARTITION OF if its table has no dropped column, or run: ALTER PUBLICATION %[5]s SET (publish_via_partition_root = false);",
-				server.ErrSetup, leaf.SQLName, root.SQLName, r.publication.Name, server.Quote(r.publication.Name))
+				"Changes that were made so far can cause that, too, so drop the slot if there is one, with %w. "+
+				"Then use Postgres 15 or later, make the partition again with PARTITION OF if its table has no dropped column, or run: ALTER PUBLICATION %s SET (publish_via_partition_root = false);",
+				server.ErrSetup, leaf.SQLName, root.SQLName, dropSlotOf(r.publication.Name), server.Quote(r.publication.Name))
 		}
 	}
 	return nil
@@ -182,4 +184,9 @@ func FindTable(ctx context.Context, c *server.Conn, name string, oid uint32) (sq
 		return "", false, err
 	}
 	return rows[0].SQLName, rows[0].HasName, nil
+}
+
+// dropSlotOf returns the command that drops the slot of a publication, for the verb %w.
+func dropSlotOf(publication string) error {
+	return commandline.Run("compact unsubscribe --from ADDRESS --publication "+shell.Quote(publication), "")
 }

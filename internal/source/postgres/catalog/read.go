@@ -122,9 +122,9 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 		return fmt.Errorf("%w: %s", server.ErrSetup, LackingActions(name, p.Lacks))
 	case p.HasAll && p.IsViaRoot && p.FinishDetach != "":
 		return fmt.Errorf("%w: a partition is half detached, and Postgres would crash if it sent a change of that partition through the publication %q. "+
-			"If the partition was written to in that state, drop the slot with `compact unsubscribe --from ADDRESS --publication %[2]s`. "+
-			"Wait for the DETACH PARTITION, or if it was interrupted, run: %[3]s",
-			server.ErrSetup, name, p.FinishDetach)
+			"If the partition was written to in that state, drop the slot with %w. "+
+			"Wait for the DETACH PARTITION, or if it was interrupted, run: %s",
+			server.ErrSetup, name, dropSlotOf(name), p.FinishDetach)
 	}
 	return nil
 }

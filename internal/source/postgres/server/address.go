@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // Address is a parsed connection string.
@@ -23,7 +25,8 @@ type Address struct {
 	// server identifies the one that the first connection has reached; see sameserver.go. Later ones must reach it, too.
 	server string
 
-	isLocal bool // see WithoutSession
+	isLocal bool          // see WithoutSession
+	memory  limits.Memory // see WithMemory
 }
 
 // Parse reads a connection string as psql does, together with the PG* variables and the password and service files.
@@ -78,6 +81,12 @@ func parseConfig(text string) (*pgconn.Config, error) {
 // transaction mode, and leave nothing to its other clients.
 func (a Address) WithoutSession() Address {
 	a.isLocal = true
+	return a
+}
+
+// WithMemory returns an address whose connections leave out the values that cannot fit into a limit; see omit.go.
+func (a Address) WithMemory(limit limits.Memory) Address {
+	a.memory = limit
 	return a
 }
 

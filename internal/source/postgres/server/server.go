@@ -34,7 +34,6 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -113,8 +112,7 @@ func (a Address) connectToAny(ctx context.Context, replicates bool) (*Conn, erro
 	}
 	var messages *messageReader
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		memory := limits.MemoryOf(ctx)
-		messages = newMessageReader(r, valueLimits{toStore: memory.RecordBytes(), toRead: memory.ReadBytes()})
+		messages = newMessageReader(r, valueLimits{toStore: a.memory.RecordBytes(), toRead: a.memory.ReadBytes()})
 		return pgproto3.NewFrontend(messages, w)
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)

@@ -227,4 +227,7 @@ func explain(err error) error {
 // busyError is a manifest.ErrConflict without its text, which speaks of commits.
 type busyError struct{ error }
 
-func (busyError) Is(target error) bool { return errors.Is(manifest.ErrConflict, target) }
+func (busyError) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
+	return errors.Is(manifest.ErrConflict, target)
+}

@@ -73,7 +73,7 @@ func (s *schemas) fetch(ctx context.Context, version []byte) (format.PulsarSchem
 	return format.PulsarSchema(found), nil
 }
 
-const untilResync = ", as earlier ones may have been; import them into a new topic to decode them, or run `compact sync FILE --resync TOPIC`"
+const untilResync = ", as earlier ones may have been; import them into a new topic to decode them, or sync with --resync"
 
 // noteDecoding makes later passes decode all messages, if this one does.
 func (s *schemas) noteDecoding() {

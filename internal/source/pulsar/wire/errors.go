@@ -29,8 +29,11 @@ var (
 
 type interrupted struct{}
 
-func (interrupted) Error() string        { return "the broker is not ready" }
-func (interrupted) Is(target error) bool { return errors.Is(failure.ErrUnreachable, target) }
+func (interrupted) Error() string { return "the broker is not ready" }
+func (interrupted) Is(target error) bool {
+	//lint:ignore SA1032 this error is all that the sentinel is
+	return errors.Is(failure.ErrUnreachable, target)
+}
 
 // The values of ServerError that have a meaning here.
 const (

@@ -1,14 +1,13 @@
 package keypages
 
 import (
-	"context"
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Handover passes pages from an import to the compaction that follows in the same process, so that each key is hashed once. It
-// only saves work: what it does not have, the compaction makes from the keys of the segment. A nil Handover keeps nothing.
+// only saves work: what it does not have, the compaction makes from the keys of the segment. A nil or zero Handover keeps nothing.
 type Handover struct {
 	memoryBytes, allBytes int64
 
@@ -24,23 +23,12 @@ type Pages struct {
 	Info segments.IndexInfo
 }
 
-// NewHandover returns a Handover for jobs that may use so many bytes of memory. It takes a 32nd of that, and a temporary file that is
-// as large as the pages of one step of a compaction.
-func NewHandover(memory int64) *Handover {
-	return &Handover{memoryBytes: memory / 32, allBytes: memory, pages: make(map[string]Pages)}
-}
-
-type contextKey struct{}
-
-// With returns a context in which From finds h.
-func With(ctx context.Context, h *Handover) context.Context {
-	return context.WithValue(ctx, contextKey{}, h)
-}
-
-// From returns the Handover of a context, or nil.
-func From(ctx context.Context) *Handover {
-	h, _ := ctx.Value(contextKey{}).(*Handover)
-	return h
+// Reserve prepares the Handover for jobs that may use so many bytes of memory. It takes a 32nd of that, and a temporary file that is
+// as large as the pages of one step of a compaction. No job may be under way.
+func (h *Handover) Reserve(memory int64) {
+	h.memoryBytes = memory / 32
+	h.allBytes = memory
+	h.pages = make(map[string]Pages)
 }
 
 // Add keeps the pages of a segment whose index has none, if there is room.
@@ -80,11 +68,11 @@ func (h *Handover) Find(segment *segments.Info) (_ Pages, ok bool) {
 	return pages, ok
 }
 
-// Clear frees all pages. No job may be under way.
+// Clear frees all pages, and keeps no more until the next Reserve. No job may be under way.
 func (h *Handover) Clear() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.pages)
-	h.bytes = 0
+	h.bytes, h.allBytes = 0, 0
 	h.store.Close()
 }
