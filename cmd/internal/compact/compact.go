@@ -30,9 +30,9 @@ func Program() *program.Program {
   compact status           see whether all is well`,
 		Commands: slices.Concat(
 			program.Group(program.Everyday, initCommand(), SyncCommand(deltaTables), status(), RepairCommand(deltaTables), acknowledge(), consoleCommand(),
-				AuditCommand(deltaTables), restoreCommand(), eraseCommand(), set(), deleteTopic(), unsubscribe(), demo()),
+				AuditCommand(deltaTables), eraseCommand(), set(), deleteTopic(), unsubscribe()),
 			program.Group("Run one step of a sync", ingestCommand(), run(), PublishCommand(deltaTables), trim(), gc()),
-			program.Group("Manage topics", topics(), create(), defaults(), tag()),
+			program.Group("Manage topics", topics(), create(), defaults(), tag(), restoreCommand(), demo()),
 			program.Group("Check and repair in detail", doctorCommand(), verify(), report(), rebuild(), quarantine(), rewrite(), upgrade()),
 			program.Group("Run as a service", serve(), lambdaCommand()),
 			program.Group("Load and compact on several machines", PlanCommands(deltaTables)...),

@@ -14,8 +14,8 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"init", "sync", "status", "repair", "console", "audit", "restore", "erase", "demo", "ingest", "run", "publish", "trim", "gc", "create", "set",
-			"defaults", "tag", "unsubscribe", "delete", "doctor", "verify", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve",
+			"init", "sync", "status", "repair", "acknowledge", "console", "audit", "erase", "set", "delete", "unsubscribe", "ingest", "run", "publish",
+			"trim", "gc", "create", "defaults", "tag", "restore", "demo", "doctor", "verify", "report", "rebuild", "quarantine", "rewrite", "upgrade", "serve",
 			"lambda", "plan", "task", "commit",
 		},
 		Detail: `Get started:
