@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -73,6 +75,9 @@ type SnapshotSettings struct {
 	Unfinished string // name of a part of the export that is still written, or ""; it counts as cut off
 
 	Warn func(text string) // may be nil
+
+	// OnMember is for the jobs of this module. Unless it is nil, it gets the name of each member that some row has, at least once.
+	OnMember func(name []byte)
 }
 
 // SnapshotResult is what Snapshot has added. Duplicates are the keys that had their value already.
@@ -134,6 +139,9 @@ type snapshot struct {
 	unended  map[uint64]bool  // numbers of last rows without a line end
 	hasBlank bool             // an input has no bytes
 	doubts   []manifest.Doubt // that the inputs give cause for
+
+	scanner jsonscan.Lenient
+	room    []byte
 }
 
 // typesFrom is what the inputs declare of the rows from a number on.
@@ -251,6 +259,7 @@ func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone b
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
 		m.PublishTime = 0
+		s.noteMembers(m.Value)
 		if fold.Deletes(m, emptyIsTombstone) {
 			m.Kind = segments.KindTombstone
 		}
@@ -263,6 +272,19 @@ func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone b
 		s.count++
 	}
 	return nil
+}
+
+// noteMembers passes the names in a value to s.OnMember.
+func (s *snapshot) noteMembers(value []byte) {
+	if s.OnMember == nil {
+		return
+	}
+	object, isObject := s.scanner.Split(value)
+	for i := 0; isObject && i < len(s.scanner.Members); i++ {
+		m := s.scanner.Members[i]
+		s.room = s.room[:0]
+		s.OnMember(jsonscan.Unquote(&s.room, object[m.NameFrom:m.NameTo]))
+	}
 }
 
 // apply compares the rows with the latest version, and adds the differences. Its error is errMoved if it

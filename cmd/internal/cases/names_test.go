@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/reader"
@@ -48,6 +50,22 @@ func TestEachProgramKnowsTheCommandsOfTheOther(t *testing.T) {
 		}
 		if p.Other != other.Name || !slices.Equal(p.OtherCommands, want) {
 			t.Errorf("%s knows %q of %s, want %q", p.Name, p.OtherCommands, p.Other, want)
+		}
+	}
+}
+
+// A program separates flags from arguments before it knows the command.
+func TestAFlagTakesAValueInAllCommandsOrInNone(t *testing.T) {
+	for _, p := range []*program.Program{compact.Program(), reader.Program()} {
+		takesValue := make(map[string]bool)
+		for _, c := range p.Commands {
+			for _, f := range c.Flags {
+				name, takes := f.Names()[0], f.(cli.DocGenerationFlag).TakesValue()
+				if other, isKnown := takesValue[name]; isKnown && other != takes {
+					t.Errorf("--%s of %s %s differs from that of an earlier command", name, p.Name, c.Name)
+				}
+				takesValue[name] = takes
+			}
 		}
 	}
 }

@@ -75,7 +75,7 @@ func newConsole(s *program.Session, store objstore.Store) *console.Console {
 	j := runner(s)
 	j.Caller.Store = c.StoreFlag // the page is read in no folder
 	j.Caller = j.Caller.Remote()
-	c.State, c.Commands = j.StateOf, j.Caller
+	c.State, c.Commands, c.Location = j.StateOf, j.Caller, j.Location()
 	return c
 }
 

@@ -1,12 +1,15 @@
 package compact
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 
 	"github.com/urfave/cli/v2"
 
@@ -40,7 +43,8 @@ func deleteTopic() program.Command {
 This cannot be undone. A new topic can use the name. If the command was interrupted, run it again.
 Tables, histories, replication slots and subscriptions stay unless you add --retire, and the command
 names them. To retire a source, remove it from the sync file first, or the next sync starts it again.
-On a terminal, it asks before it deletes something. ` + patternHelp,
+On a terminal, it asks before it deletes something. In a script, several topics or a pattern need --yes.
+` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
 			ctx = file.WithReserve(ctx)
 			store, err := s.Store(ctx)
@@ -153,7 +157,7 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic) (deleted, erro
 			d.holds[h.ID] = h
 		} else if h.ID != "" {
 			warnOfSubscriptions(d.s, m)
-			answer.Stays = append(answer.Stays, describeHold(h))
+			answer.Stays = append(answer.Stays, describeHold(h)+", unless it was removed")
 		}
 		if history := m.HistoryName(); m.HasHistory() && !slices.Contains(d.topics, history) {
 			d.s.Log.Warn("the history of the topic is not deleted with it", "topic", t.Name(), "history", history)
@@ -188,23 +192,25 @@ func (d *deletion) releaseHolds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	holds := holdsOf(d.s, d.store)
+	holds.Addresses = addressesOf(ctx, d.s)
 	for _, id := range slices.Sorted(maps.Keys(d.holds)) {
 		h := d.holds[id]
 		if topics := readers[id]; len(topics) > 0 {
 			d.s.Log.Warn(describeHold(h) + " stays, because it has the position of " + listOf(topics))
 			continue
 		}
-		p := health.OfAbandoned(h, d.s.Commands())
+		p := health.OfAbandoned(h, holds.Location, d.s.Commands())
 		if !d.retires {
 			d.s.Log.Warn(p.Summary, "name", h.Name, "remedy", "unless the sync file still has its source, run `"+p.Command+"`")
 			continue
 		}
-		isRemoved, stays, err := holdsOf(d.s, d.store).Retire(ctx, h)
+		isRemoved, stays, err := holds.Retire(ctx, h)
 		switch {
 		case err != nil:
 			return program.Usagef("the topics are deleted, but %s stays: %w", describeHold(h), err).WithHint("run %s", p.Command)
 		case stays != "":
-			d.s.Log.Warn(describeHold(h)+" stays, because "+stays, "remedy", "if it is no longer this store's concern, run `"+p.Command+" --forget`")
+			d.s.Log.Warn(describeHold(h)+" stays, because "+stays, "remedy", "if it is no longer this store's concern, run `"+strings.TrimSuffix(p.Command, " --leave")+" --leave`")
 		case isRemoved:
 			if err := d.s.Answer(unsubscribed{Subscriptions: []string{h.Name}}); err != nil {
 				return err
@@ -299,4 +305,13 @@ func warnOfSubscriptions(s *program.Session, m *manifest.Manifest) {
 		s.Log.Warn("if no sync reads the slot any more, Postgres keeps its log until you run `compact unsubscribe` with --slot",
 			"topic", m.Name, "slot", m.Postgres.Slot)
 	}
+}
+
+// addressesOf returns the addresses in the sync file of a session, if it has one that can be read.
+func addressesOf(ctx context.Context, s *program.Session) map[string]string {
+	f, err := pipeline.Read(ctx, cmp.Or(s.Commands().File, pipeline.DefaultFile), parseOptionsFor(deltaTables))
+	if err != nil {
+		return nil
+	}
+	return f.Addresses()
 }

@@ -96,6 +96,9 @@ func runIngest(ctx context.Context, s *program.Session) error {
 				fmt.Fprintln(s.Err, "reading messages from the terminal; Ctrl-D ends the input")
 			}
 			r, err := work(t)
+			if err == nil && drivers.Outline(o).IsBroker {
+				noteReadByHand(ctx, s, env.Store, t)
+			}
 			return outcomes{"added": r.Messages, "duplicate": r.Duplicates, "rejected": r.Rejected}, err
 		})
 	}

@@ -139,7 +139,7 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 		}
 	}
 	if r.needPerson > 0 && !env.DryRun {
-		r.failures.Add(fmt.Errorf("%s cannot be repaired without you", countOf(r.needPerson, "topic")))
+		r.failures.Add(fmt.Errorf("%s cannot be repaired without you", countOf(r.needPerson, r.subject())))
 	}
 	return r.failures.Err()
 }
@@ -197,7 +197,16 @@ type repairPrinter struct {
 
 	topics, healthy, needPerson int
 	lastHealthy                 string
+	hasOtherProblems            bool // than those of topics
 	failures                    program.Failures
+}
+
+// subject returns the word for what needPerson counts.
+func (p *repairPrinter) subject() string {
+	if p.hasOtherProblems {
+		return "problem"
+	}
+	return "topic"
 }
 
 func (p *repairPrinter) say(topic, format string, args ...any) {
@@ -219,6 +228,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	p.failures.AddOnce(r.Err) // all topics of a server that is down have the same
 	if len(r.Problems) > 0 && r.Err == nil {
 		p.needPerson++
+		p.hasOtherProblems = p.hasOtherProblems || r.Topic == ""
 	}
 	if p.s.JSON() {
 		answer := struct {

@@ -5,9 +5,12 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
@@ -51,7 +54,7 @@ func TestRetiringDeletesOnlyTheFilesOfTheTable(t *testing.T) {
 		w.succeed("compact sync %s", w.path("a.yaml"))
 	}
 	w.succeed("compact sync %s", w.path("b.yaml"))
-	w.put("lake/notes.txt", "mine")
+	w.put("lake/metadata/customers.avro", "mine")
 	all, nested := w.filesIn("lake"), w.filesIn("lake/b")
 
 	w.must(os.CopyFS(w.path("copy"), os.DirFS(w.path("store"))))
@@ -161,5 +164,63 @@ func TestRetiringDropsOnlyASlotThatIsCertainlyLeft(t *testing.T) {
 			w.sync("store", "*")
 			story(w)
 		})
+	}
+}
+
+// Stores, their copies and a person with SQL take turns at one slot. The oracle is the store that has read it last: whatever the others
+// retire, and whichever advice they follow, the slot stays.
+func TestOnlyTheLastReaderOfASlotCanDropIt(t *testing.T) {
+	server := peers.StartPostgres(t)
+	advice := regexp.MustCompile("compact unsubscribe [^`]*")
+	for seed := range uint64(tier.Rounds(t, 4, 12, 200)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 97))
+			w := &slotWorld{newAlarmWorld(t, r), server.Create(t)}
+			w.use(w.db)
+			w.sync("s0", "*")
+			reader, stores := "s0", []string{"s0"}
+			for step := range 8 {
+				store := stores[r.IntN(len(stores))]
+				switch r.IntN(6) {
+				case 0:
+					stores = append(stores, fmt.Sprint("s", len(stores)))
+					w.must(os.CopyFS(w.path(stores[len(stores)-1]), os.DirFS(w.path(store))))
+				case 1:
+					w.dropSlot(w.db)
+					stores = append(stores, fmt.Sprint("s", len(stores)))
+					store = stores[len(stores)-1]
+					fallthrough
+				case 2:
+					w.db.Query(fmt.Sprintf("insert into a values (%d)", 10+step))
+					if code, _, log := w.run("compact sync " + w.path("sync.yaml") + " --store " + w.path(store)); code == program.Done {
+						reader = store
+					} else {
+						w.expect(log, "replication slot s ")
+					}
+				default:
+					w.run(fmt.Sprintf("compact delete public.* --yes --retire=%t --store %s", r.IntN(2) == 0, w.path(store)))
+					w.followAdvice(advice, store)
+					if store == reader {
+						reader = ""
+					}
+				}
+				w.hasSlots(w.db, fmt.Sprint(min(len(reader), 1)))
+			}
+		})
+	}
+}
+
+// followAdvice runs the command that the status of a store prints about a slot, and the one that an error of it names.
+func (w *slotWorld) followAdvice(advice *regexp.Regexp, store string) {
+	_, _, log := w.run("compact status --store " + w.path(store))
+	if command := advice.FindString(log); command != "" {
+		command = os.ExpandEnv(strings.NewReplacer(`\"`, "", "'", "").Replace(command))
+		if code, _, log := w.run(command); code != program.Done {
+			w.expect(log, "--leave")
+			w.succeed("%s --leave", command)
+		}
+	}
+	if _, _, log = w.run("compact status --store " + w.path(store)); advice.MatchString(log) {
+		w.fail("the slot is still listed")
 	}
 }

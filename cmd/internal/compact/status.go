@@ -178,7 +178,7 @@ func runStatus(ctx context.Context, s *program.Session) error {
 		s.Log.Warn("the lag of the sources or the age of the table is not known", "err", lagErr)
 	}
 	all, failures := readStatuses(ctx, s, store, names, reports)
-	syncs := health.SyncFacts{Wrong: withWrongFile(ctx, s, all), Caller: s.Commands(), Now: s.Now()}
+	syncs := health.SyncFacts{Wrong: withWrongFile(ctx, s, all), Location: runner(s).Location(), Caller: s.Commands(), Now: s.Now()}
 	if len(s.Args) == 0 {
 		syncs.Reports, syncs.Topics = reports, names
 	}
@@ -339,4 +339,7 @@ const healthHelp = `  ok           all messages are compacted
   quarantined  a damaged segment blocks compaction
   damaged      objects are missing, so some messages or a table cannot be read
   failed       the topic cannot be opened; standard error says why
+  behind       the topic lacks too much of its source
+  gone         a column or a table of the source has gone
+  renamed      a table of the source has another name
 The first three are healthy. For the others, run compact repair.`

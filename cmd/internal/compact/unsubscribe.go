@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/manifest"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -22,8 +24,8 @@ func unsubscribe() program.Command {
 		Name:     "unsubscribe",
 		Usage:    "remove a Pulsar subscription or a Postgres replication slot",
 		Args:     "[TOPIC]",
-		Flags:    append(program.OptionFlags(options), boolFlag("forget", "only stop listing it as a problem, because another program reads it or its server is gone")),
-		Explicit: []string{"forget"},
+		Flags:    append(program.OptionFlags(options), boolFlag("leave", "leave it on its server, and only stop listing it as a problem, because another program reads it or its server is gone")),
+		Explicit: []string{"leave"},
 		Detail: `Example:
   compact unsubscribe orders --from pulsar://broker:6650/public/default/orders
   compact unsubscribe --from postgres://lake@db:5432/shop --publication lake
@@ -55,7 +57,7 @@ because of the gap.`,
 			if len(s.Args) > 0 {
 				topic = s.Args[0]
 			}
-			if s.Flags.Bool("forget") {
+			if s.Flags.Bool("leave") {
 				return forgetHold(ctx, s, store, o.From)
 			}
 			removed, err := holdsOf(s, store).Unsubscribe(ctx, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
@@ -86,11 +88,11 @@ type unsubscribed struct {
 	Subscriptions []string `json:"subscriptions"`
 }
 
-// forgetHold is unsubscribe with --forget.
+// forgetHold is unsubscribe with --leave.
 func forgetHold(ctx context.Context, s *program.Session, store objstore.Store, from string) error {
 	name := cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription"))
 	if name == "" {
-		return program.Usagef("--forget needs --slot or --pulsar-subscription")
+		return program.Usagef("--leave needs --slot or --pulsar-subscription")
 	}
 	if err := holdsOf(s, store).Forget(ctx, name, from); err != nil {
 		return err
@@ -98,4 +100,15 @@ func forgetHold(ctx context.Context, s *program.Session, store objstore.Store, f
 	return s.Answer(struct {
 		Forgotten string `json:"forgotten"`
 	}{name})
+}
+
+// noteReadByHand ends the alarm about the slot or the subscription that an import into a topic has read.
+func noteReadByHand(ctx context.Context, s *program.Session, store objstore.Store, t *manifest.Topic) {
+	m, err := t.Recent(ctx)
+	if err == nil {
+		err = holdsOf(s, store).ReadByHand(ctx, m)
+	}
+	if err != nil && ctx.Err() == nil {
+		s.Log.Debug("the status may still say that nothing reads the source", "err", err)
+	}
 }

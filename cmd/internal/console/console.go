@@ -47,6 +47,7 @@ type Console struct {
 
 	// Commands says how the commands for the problems of no topic are written.
 	Commands commandline.Sync
+	Location string // see health.SyncFacts
 
 	// Tables returns the published tables of a topic.
 	Tables func(context.Context, *manifest.Topic) ([]query.Table, error)
@@ -226,7 +227,7 @@ func (c *Console) topics(out http.ResponseWriter, r *http.Request) {
 	reports := c.lagReports(ctx)
 	all, _ := reports() // the line of each topic reports the error
 	first := list{Now: c.Now().UnixMilli(), Topics: names, Pending: all.Pending(names, c.Now())}
-	for _, p := range health.OfSyncs(health.SyncFacts{Reports: all, Topics: names, Caller: c.Commands, Now: c.Now()}) {
+	for _, p := range health.OfSyncs(health.SyncFacts{Reports: all, Topics: names, Location: c.Location, Caller: c.Commands, Now: c.Now()}) {
 		first.Notes = append(first.Notes, c.noteOf("bad", p))
 	}
 	_ = lines.Encode(first)

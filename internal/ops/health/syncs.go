@@ -16,22 +16,23 @@ type SyncFacts struct {
 	Topics  []string       // of the store
 	Wrong   []lag.Schedule // whose sync files have a mistake, beside those that the reports know
 
-	Caller commandline.Sync // see Facts
-	Now    time.Time
+	Location string           // of the store; see lag.Hold.Store
+	Caller   commandline.Sync // see Facts
+	Now      time.Time
 }
 
 // OfSyncs returns the problems that belong to no topic.
 func OfSyncs(f SyncFacts) (all []Problem) {
-	for _, s := range slices.CompactFunc(slices.Concat(f.Reports.Mistaken(), f.Wrong), func(a, b lag.Schedule) bool { return a.File == b.File }) {
+	for _, s := range slices.CompactFunc(slices.Concat(f.Reports.Mistaken(f.Topics), f.Wrong), func(a, b lag.Schedule) bool { return a.File == b.File }) {
 		all = append(all, OfWrongFile(CommandsOf(s, f.Caller)))
 	}
 	for _, source := range f.Reports.Pending(f.Topics, f.Now) {
 		if source.Cause != "" {
-			all = append(all, OfPending(source, f.Caller))
+			all = append(all, OfPending(source, CommandsOf(source.Schedule, f.Caller)))
 		}
 	}
 	for _, h := range f.Reports.Abandoned(f.Topics, f.Now) {
-		all = append(all, OfAbandoned(h, f.Caller))
+		all = append(all, OfAbandoned(h, f.Location, f.Caller))
 	}
 	return all
 }
@@ -63,8 +64,8 @@ func OfFailedStore(cause string, commands commandline.Sync) Problem {
 	}
 }
 
-// OfAbandoned returns the problem of a replication slot or a subscription that nothing reads.
-func OfAbandoned(h lag.Hold, commands commandline.Sync) Problem {
+// OfAbandoned returns the problem of a replication slot or a subscription that no sync of the store at a location reads.
+func OfAbandoned(h lag.Hold, location string, commands commandline.Sync) Problem {
 	p := Problem{Kind: Stale, Cause: AbandonedHold, Subject: Subject{Hold: h.Name, Source: h.From}, Action: Unsubscribe}
 	flag := "--slot"
 	p.Title, p.Summary = "No sync reads a replication slot", "Postgres keeps its log for this slot, which fills its disk"
@@ -73,12 +74,17 @@ func OfAbandoned(h lag.Hold, commands commandline.Sync) Problem {
 		p.Title, p.Summary = "No sync reads a subscription", "Pulsar keeps all new messages for this subscription"
 	}
 	p.Text = fmt.Sprintf("%s. It is %s at %s.", p.Summary, h.Name, h.From)
-	p.Remedy = "if its source has left the sync file by mistake, put it back. If another program reads it now, or its server is gone, add --forget to the command"
+	p.Remedy = "if its source has left the sync file by mistake, put it back. If another program reads it now, or its server is gone, add --leave to the command"
 	p.Command = commands.Command("unsubscribe", h.Topic, "--from", shell.QuoteWithVariables(h.From), flag, shell.Quote(h.Name))
-	if h.IsReplaced {
+	switch {
+	case h.Store != location:
+		p.Text = fmt.Sprintf("%s. It is %s at %s, and was last read by the store %s.", p.Summary, h.Name, h.From, h.Store)
+		p.Remedy = "if this is that store under a new address, and no copy of it, run the command a second time without --leave"
+		p.Command += " --leave"
+	case h.IsReplaced:
 		p.Text = fmt.Sprintf("%s. It is %s on the server that %s has led to before.", p.Summary, h.Name, h.From)
-		p.Remedy = "if that server is still running, run the command with its address and without --forget"
-		p.Command += " --forget"
+		p.Remedy = "if that server is still running, run the command with its address and without --leave"
+		p.Command += " --leave"
 	}
 	return p
 }

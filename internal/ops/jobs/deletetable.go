@@ -18,6 +18,7 @@ import (
 type Table struct {
 	Address     string
 	IsInCatalog bool
+	isDelta     bool
 	folder      objstore.Store // nil unless it was found to be the topic's own
 }
 
@@ -28,7 +29,7 @@ func (j *Runner) TablesOf(ctx context.Context, t *manifest.Topic) (tables []Tabl
 		return nil, err
 	}
 	for _, p := range places {
-		table := Table{Address: j.PlaceAddress(t.Name(), p), IsInCatalog: p.Catalog != ""}
+		table := Table{Address: j.PlaceAddress(t.Name(), p), IsInCatalog: p.Catalog != "", isDelta: p.Kind == manifest.PlaceDelta}
 		if table.IsInCatalog {
 			tables = append(tables, table)
 			continue
@@ -52,13 +53,18 @@ func (t Table) CanDelete() bool { return t.folder != nil }
 
 // The keys that the writers of both table formats make. Users keep other files and other tables below a table's folder.
 var (
-	dataKey = lazy.Regexp(`^(d/[^/]+/[^/]+\.arrow\.[^/]+-\d+\.parquet|d/vectors-[^/]+\.puffin|deletion_vector_[-0-9a-f]{36}\.bin)$`)
-	logKey  = lazy.Regexp(`^(_delta_log/[^/]+|metadata/([^/]+\.(avro|metadata\.json)|deletes-[^/]+|version-hint\.text))$`)
+	dataKey       = lazy.Regexp(`^(d/[^/]+/[^/]+\.arrow\.[^/]+-\d+\.parquet|d/vectors-[^/]+\.puffin|deletion_vector_[-0-9a-f]{36}\.bin)$`)
+	deltaLogKey   = lazy.Regexp(`^_delta_log/[^/]+$`)
+	icebergLogKey = lazy.Regexp(`^metadata/((snap|data)-[^/]+\.avro|deletes-[^/]+|v\d+\.metadata\.json|version-hint\.text)$`)
 )
 
 // Delete deletes the objects of a table for which CanDelete holds, and returns how many others its folder has. The log goes last, so that a
 // second call still recognizes the table.
 func (t Table) Delete(ctx context.Context) (others int, _ error) {
+	logKey := icebergLogKey
+	if t.isDelta {
+		logKey = deltaLogKey
+	}
 	var data, log []string
 	for e, err := range t.folder.List(ctx, "", "") {
 		switch {

@@ -84,11 +84,22 @@ func (t *task) hold() lag.Hold {
 }
 
 // address returns that of the source for a command. It has the variables of the sync file in place of their values, and no password.
-func (t *task) address() string {
-	if strings.Contains(t.source.from, hiddenLogin) {
-		return t.file.Hide(withoutPassword(t.source.options.From, t.source.from))
+func (t *task) address() string { return t.file.addressOf(t.source) }
+
+func (f *File) addressOf(s *spec) string {
+	if strings.Contains(s.from, hiddenLogin) {
+		return f.Hide(withoutPassword(s.options.From, s.from))
 	}
-	return t.source.from
+	return s.from
+}
+
+// Addresses returns Holds.Addresses for the sources of the file.
+func (f *File) Addresses() map[string]string {
+	addresses := make(map[string]string)
+	for _, s := range f.sources {
+		addresses[f.addressOf(s)] = s.options.From
+	}
+	return addresses
 }
 
 // commands says how the advice about the task is written.
@@ -200,7 +211,7 @@ func (c *cycle) judge(results []Result, reports lag.Reports) (all []health.Judge
 	}
 	for _, h := range reports.Abandoned(topics, now) {
 		if h.Schedule.IsSameAs(c.schedule()) {
-			all = append(all, judged(health.OfAbandoned(h, commands)))
+			all = append(all, judged(health.OfAbandoned(h, c.Jobs.Location(), commands)))
 		}
 	}
 	if c.HasMistake {

@@ -25,6 +25,9 @@ type Holds struct {
 	Store    objstore.Store
 	Location string // see jobs.Runner.Location
 	Now      time.Time
+
+	// Addresses has the addresses of a sync file with their passwords, by the form in which holds store them. It may be nil.
+	Addresses map[string]string
 }
 
 // Unsubscribe removes what a user has named, and takes it off the list of problems. name is that which the options give it, or "".
@@ -39,11 +42,19 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 			ended = append(ended, h)
 		}
 		meant := hs.abandoned(ctx, reports, found.Name)
-		if len(meant) == 0 || slices.ContainsFunc(meant, func(m lag.Hold) bool { return m.ID == h.ID }) {
+		if len(meant) == 0 {
 			return nil
 		}
-		return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
-			WithHint("nothing was removed. Give the address of that server, or add --forget if it is gone")
+		at := slices.IndexFunc(meant, func(m lag.Hold) bool { return m.ID == h.ID })
+		if at < 0 {
+			return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
+				WithHint("nothing was removed. Give the address of that server, or add --leave if it is gone")
+		}
+		if reason := hs.whyForeign(meant[at], found); reason != "" {
+			return source.Usagef("%s is not this store's to remove, because %s", found.Name, reason).
+				WithHint("nothing was removed. Add --leave to stop listing it. If you are sure that nothing reads it, run the command again after that")
+		}
+		return nil
 	}
 	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: hs.Store}, approve)
 	isGone := errors.Is(err, source.ErrMissing)
@@ -61,6 +72,17 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 		return removed, err
 	}
 	return removed, cmp.Or(err, releaseErr)
+}
+
+// whyForeign returns why something else may need a hold that no sync of this store reads, or "". found is what its server has of it.
+func (hs Holds) whyForeign(h lag.Hold, found source.Slot) string {
+	switch {
+	case h.Store != hs.Location:
+		return "it was last read by the store " + h.Store
+	case found.HasOtherReader:
+		return "something else has read it since this store has"
+	}
+	return ""
 }
 
 // isSubscriptionOf reports whether a hold is a subscription of a topic, or of the topic for one of its partitions.
@@ -107,14 +129,14 @@ func (hs Holds) Forget(ctx context.Context, name, from string) error {
 // Retire removes a hold that no topic needs any more, if it is certainly this store's. Otherwise it returns why the hold stays.
 // isRemoved is false if it was gone already.
 func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays string, _ error) {
-	if h.Store != hs.Location {
-		return false, "it was last read by the store " + h.Store, nil
+	if stays = hs.whyForeign(h, source.Slot{}); stays != "" { // the server need not be asked
+		return false, stays, nil
 	}
 	option := "slot"
 	if h.Topic != "" {
 		option = "pulsar-subscription"
 	}
-	o := source.Options{From: os.ExpandEnv(h.From)}
+	o := source.Options{From: cmp.Or(hs.Addresses[h.From], os.ExpandEnv(h.From))}
 	if err := drivers.Set(&o, option, h.Name); err != nil {
 		return false, "", err
 	}
@@ -122,12 +144,11 @@ func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays s
 	isAtItsServer := false
 	approve := func(found source.Slot) error {
 		isAtItsServer = found.ID == h.ID
-		switch {
-		case !isAtItsServer:
-			stays = "its address leads to another server now"
-		case found.HasOtherReader:
-			stays = "something else has read it since this store has"
-		default:
+		stays = "its address leads to another server now"
+		if isAtItsServer {
+			stays = hs.whyForeign(h, found)
+		}
+		if stays == "" {
 			return nil
 		}
 		return errors.New(stays)
@@ -141,4 +162,18 @@ func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays s
 		return false, "", err
 	}
 	return !isGone, "", lag.Release(ctx, hs.Store, h)
+}
+
+// ReadByHand takes the hold of a topic off the list of problems, because an import outside of any sync has just read it.
+func (hs Holds) ReadByHand(ctx context.Context, m *manifest.Manifest) error {
+	h := lag.HoldIn(m)
+	if h.ID == "" {
+		return nil
+	}
+	reports, err := lag.Read(ctx, hs.Store)
+	if err != nil {
+		return err
+	}
+	isOther := func(left lag.Hold) bool { return left.ID != h.ID }
+	return lag.Release(ctx, hs.Store, slices.DeleteFunc(hs.abandoned(ctx, reports, h.Name), isOther)...)
 }

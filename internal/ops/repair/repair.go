@@ -146,7 +146,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	if only != "" {
 		return nil
 	}
-	return j.addAbandoned(ctx, done)
+	return j.addOthers(ctx, results, done)
 }
 
 // forgetPending ends the alarms about sources without a topic, if a cycle of the whole file has had no error.
@@ -574,8 +574,8 @@ func (r *run) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// addAbandoned passes a result to done for each slot or subscription that nothing reads.
-func (j *Job) addAbandoned(ctx context.Context, done func(Result)) error {
+// addOthers passes a result to done for each problem that belongs to no topic, unless the error of one of a cycle's results stands for it.
+func (j *Job) addOthers(ctx context.Context, cycle []pipeline.Result, done func(Result)) error {
 	reports, err := lag.Read(ctx, j.Env.Store)
 	if err != nil {
 		return err
@@ -588,8 +588,16 @@ func (j *Job) addAbandoned(ctx context.Context, done func(Result)) error {
 	if j.Env.Topics.Now != nil {
 		now = j.Env.Topics.Now()
 	}
-	for _, h := range reports.Abandoned(listing.Names(), now) {
-		done(Result{Source: h.From, Steps: []Step{}, Problems: []health.Problem{health.OfAbandoned(h, j.commands())}})
+	facts := health.SyncFacts{Reports: reports, Topics: listing.Names(), Location: j.Env.Jobs.Location(), Caller: j.commands(), Now: now}
+	hasFailed := slices.ContainsFunc(cycle, func(r pipeline.Result) bool { return r.Err != nil })
+	for _, p := range health.OfSyncs(facts) {
+		if p.Cause != health.AbandonedHold {
+			if j.File != nil && (hasFailed || j.Env.DryRun) {
+				continue
+			}
+			p.Remedy = cmp.Or(p.Remedy, "this needs its sync file, so run `"+p.Command+"`")
+		}
+		done(Result{Source: p.Source, Steps: []Step{}, Problems: []health.Problem{p}})
 	}
 	return nil
 }
@@ -603,9 +611,9 @@ func (r *run) problemsLeft() (left []health.Problem) {
 		switch {
 		case p.Cause == health.Text: // see types
 			continue
-		case p.Cause == health.Doubted && p.IsShared:
+		case p.IsShared && (p.Cause == health.Doubted || p.Action == health.Acknowledge):
 			continue
-		case p.Action == health.Acknowledge && !p.IsShared:
+		case p.Action == health.Acknowledge:
 		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
 			continue
 		case isAboutSource && r.synced.HistoryOf != "": // its own error, or the result of its main topic, stands for it

@@ -69,7 +69,7 @@ func (n *newHeadings) add(table, next heading) {
 func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 	headings, known := t.headings.list, t.headings.before
 	t.headings = newHeadings{}
-	showsAllColumns := func(h heading) bool { return !h.isSparse || (isExport && h.isWhole) }
+	showsAllColumns := func(h heading) bool { return !h.isSparse }
 	if !slices.ContainsFunc(headings, showsAllColumns) || t.Env.ResyncOf != nil || t.Format.Value != "" {
 		return nil
 	}

@@ -22,7 +22,6 @@ type heading struct {
 	columns   []string // without the key, the markers and the columns from folder names
 	markers   []string // the columns of delete-when that it has
 	isSparse  bool     // its rows may leave columns out, as in JSON
-	isWhole   bool     // it is of all rows
 	constants []format.Constant
 }
 
@@ -149,7 +148,6 @@ func (p fileProbe) columns(f *File) (heading, error) {
 	var sample source.Sample
 	err = sample.Read(&source.Job{Options: source.Options{Rejects: "none"}}, sampled, records.Next)
 	h := p.target.headingOf(f.Name, sample.Columns(), settings.Format.Constants)
-	h.isWhole = !sample.IsPartial
 	h.isSparse = settings.Format.Name == "" || settings.Format.Name == format.NDJSON
 	return h, unlessOfInput(err)
 }

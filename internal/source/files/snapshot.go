@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -55,11 +57,17 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	}
 	t.raise(p.doubt)
 	t.doubtMisfits(ctx, nil, p.files[:1])
+	var members colname.Set
+	if len(t.headings.list) > 0 && t.headings.list[0].isSparse { // only all rows show that a column has gone
+		settings.OnMember = members.Add
+	}
 	if _, err := t.applySnapshot(ctx, working, p.files, settings, in.isSet); err != nil {
 		return err
 	}
-	for i := range t.headings.list {
-		t.headings.list[i].isWhole = t.headings.list[i].isWhole && len(p.files) == 1
+	if settings.OnMember != nil {
+		names, areAll := members.Names()
+		h := &t.headings.list[0]
+		h.columns, h.isSparse = t.headingOf(h.name, names, h.constants).columns, !areAll || len(names) == 0
 	}
 	return t.noteLostColumns(working, true)
 }

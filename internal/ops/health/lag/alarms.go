@@ -108,10 +108,11 @@ func (all Reports) HasTroubledShard(own Schedule, shards int, now time.Time) boo
 	return false
 }
 
-// Mistaken returns the schedules whose sync file had a mistake when it was read last.
-func (all Reports) Mistaken() (list []Schedule) {
+// Mistaken returns the schedules whose sync file had a mistake when it was read last, and that fill one of some topics.
+func (all Reports) Mistaken(topics []string) (list []Schedule) {
+	exists := func(s Source) bool { return slices.Contains(topics, s.Topic) }
 	for _, r := range all.newest() {
-		if !r.Mistake.IsZero() && len(r.Sources) > 0 {
+		if !r.Mistake.IsZero() && slices.ContainsFunc(r.Sources, exists) {
 			list = append(list, Schedule{Program: r.Schedule.Program, File: r.Schedule.File})
 		}
 	}

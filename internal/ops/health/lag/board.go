@@ -150,7 +150,7 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	next.Peers = b.peersOf(next)
 	next.Follows = b.predecessorsOf(next)
 	b.saved = next
-	hasNews := b.hasNews || !next.Mistake.Equal(b.last.Mistake) || hasReadOthers || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
+	hasNews := b.hasNews || !next.Mistake.Equal(b.last.Mistake) || hasReadOthers || !slices.EqualFunc(next.Unmatched, b.last.Unmatched, Pending.isLike) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
 	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < b.schedule.heartbeat() {
 		return next.Sources, b.err
 	}

@@ -15,6 +15,8 @@ import (
 type Pending struct {
 	From  string `json:"source"`
 	Cause string `json:"cause,omitempty"` // of its failure; empty if it only waits for data
+
+	Schedule Schedule `json:"-"` // of its sync; only Reports.Pending sets it
 }
 
 // Unmatched notes a pattern that has given no topic in this cycle, and the error of the search, if any.
@@ -22,7 +24,7 @@ type Pending struct {
 func (b *Board) Unmatched(from string, now time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.unmatched = sortPending(append(b.unmatched, Pending{from, Source{}.after(now, source.Lag{}, err).Cause}))
+	b.unmatched = sortPending(append(b.unmatched, Pending{From: from, Cause: Source{}.after(now, source.Lag{}, err).Cause}))
 }
 
 // Pending returns the sources of running syncs that have none of the given topics.
@@ -39,10 +41,13 @@ func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 		if isEdited || now.Sub(r.At) > r.staleAfter() {
 			continue
 		}
-		pending = append(pending, r.Unmatched...)
+		for _, p := range r.Unmatched {
+			p.Schedule = r.Schedule
+			pending = append(pending, p)
+		}
 		for _, s := range r.Sources {
 			if !exists[s.Topic] && s.Checked.After(r.Previous) { // reports also keep the sources of deleted topics
-				pending = append(pending, Pending{s.From, s.Cause})
+				pending = append(pending, Pending{From: s.From, Cause: s.Cause, Schedule: r.Schedule})
 			}
 		}
 	}
@@ -51,8 +56,10 @@ func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 
 func sortPending(list []Pending) []Pending {
 	slices.SortFunc(list, func(a, b Pending) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.Cause, b.Cause)) })
-	return slices.Compact(list)
+	return slices.CompactFunc(list, Pending.isLike)
 }
+
+func (p Pending) isLike(other Pending) bool { return p.From == other.From && p.Cause == other.Cause }
 
 // ForgetPending removes the sources without one of some topics from the reports of a sync file, because a cycle of that file has had no
 // error. A mistake that was made twice looks like a sync of its own (see edits.go), so its report would count until it is stale. A sync
