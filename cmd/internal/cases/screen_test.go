@@ -229,7 +229,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	write("2.csv", "id\n2,too many\n")
 	sync(true, "topic: t, history: true")
 	run(true, "has failed: t is failing", "status", "t_history", "--check")
-	run(true, "run `compact repair t`, because", "repair", "t_history")
+	run(true, "run `compact repair t --store "+filepath.Join(dir, "store")+"`, because", "repair", "t_history")
 	write("2.csv", "id\n2\n")
 	run(false, "", "repair", "t")
 	run(false, "", "status", "--check")
