@@ -8,8 +8,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -20,6 +20,7 @@ type donors struct {
 	next   spill.Reader
 	record spill.Record // the first one that was not used yet
 	isDone bool
+	json   partial.Merger
 }
 
 func (c candidate) word() uint64 { return uint64(c.place)<<32 | uint64(c.row) }
@@ -171,7 +172,7 @@ func (d *donors) valueOf(ctx context.Context, p *picked) ([]byte, error) {
 	for !d.isDone && d.record.Key[0] <= winner { // earlier winners have expired, or another process has written them
 		if value := d.record.Data; d.record.Key[0] == winner {
 			if hasDonor {
-				value = fold.Merged(held, value)
+				value = d.json.Merge(held, value)
 			}
 			held, hasDonor = bytes.Clone(value), true
 		}
@@ -182,7 +183,10 @@ func (d *donors) valueOf(ctx context.Context, p *picked) ([]byte, error) {
 	if !hasDonor {
 		return p.Value, nil
 	}
-	return fold.Merged(held, p.Value), nil
+	return d.json.Merge(held, p.Value), nil
 }
+
+// wholeRows implements valueMerger. The donors have been read already.
+func (*donors) wholeRows(context.Context) segments.CopyFilter { return nil }
 
 func (d *donors) close() { d.values.Close() }

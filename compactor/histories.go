@@ -1,17 +1,12 @@
 package compactor
 
 import (
-	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"slices"
 	"sync"
 
-	"github.com/RoaringBitmap/roaring/v2"
-
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // histories is the joiner for the folds that need all rows of a key, and not only its last. What
@@ -110,7 +105,7 @@ func (c candidate) compare(d candidate) int {
 	return cmp.Or(cmp.Compare(c.place, d.place), cmp.Compare(c.row, d.row))
 }
 
-// link leads from a row to the one before it, whose members it gets.
+// link leads from a row to the one before it, whose members it gets. Those of a key follow each other, from the oldest to that of the winner.
 type link struct{ row, older candidate }
 
 const linkBytes = 16 // as it is stored
@@ -140,7 +135,6 @@ func linksOf(b []byte) []link {
 
 // link keeps the links, and marks the originals with a row that gets members of others.
 func (f *folded) link(links []link) {
-	slices.SortFunc(links, func(a, b link) int { return a.row.compare(b.row) })
 	f.links = links
 	for _, l := range links {
 		f.sources[l.row.place].merges = f.sources[l.row.place].merges || f.wins(l.row)
@@ -149,90 +143,3 @@ func (f *folded) link(links []link) {
 
 // wins reports whether a row of an original is left.
 func (f *folded) wins(c candidate) bool { return f.left[c.place].Contains(c.row) }
-
-// before finds the link of a row.
-func (f *folded) before(c candidate) (at int, found bool) {
-	return slices.BinarySearchFunc(f.links, c, func(l link, c candidate) int { return l.row.compare(c) })
-}
-
-// valueMerger gives the rows that are written the members that only older rows of their keys have.
-type valueMerger interface {
-	// valueOf is the value of a row with the members that it gets. Rows must come in order.
-	valueOf(ctx context.Context, p *picked) ([]byte, error)
-}
-
-// merger is the valueMerger for a fold that has all its sources open.
-//
-// The older rows may lie in any block before, so it reads them for many rows at once, in order of position.
-// It holds about as many bytes of them as the resolve tasks held, which are done.
-type merger struct {
-	*worker
-	fold    *folded
-	through segments.Position // of the last row that is written
-
-	values map[candidate][]byte // by row that is written: what those before it have come to
-}
-
-// valueOf implements valueMerger.
-func (m *merger) valueOf(ctx context.Context, p *picked) ([]byte, error) {
-	c := candidate{p.from.place, p.row}
-	at, found := m.fold.before(c)
-	if !found {
-		return p.Value, nil
-	}
-	if _, isRead := m.values[c]; !isRead {
-		if err := m.read(ctx, at); err != nil {
-			return nil, err
-		}
-	}
-	return fold.Merged(m.values[c], p.Value), nil
-}
-
-// read reads what the next rows need, from a link on.
-func (m *merger) read(ctx context.Context, at int) error {
-	m.values = make(map[candidate][]byte)
-	needs := make(map[candidate]candidate) // the row that is written, by each one before it
-	rows := make([]*roaring.Bitmap, len(m.fold.sources))
-	left := m.policy.RangeBytes * int64(m.policy.Parallel)
-	for ; at < len(m.fold.links) && left > 0; at++ {
-		to := m.fold.links[at].row
-		if !m.fold.sources[to.place].segment.Range.After.Before(m.through) {
-			break
-		}
-		if !m.fold.wins(to) {
-			continue
-		}
-		for n, found := at, true; found; n, found = m.fold.before(m.fold.links[n].older) {
-			c := m.fold.links[n].older
-			if rows[c.place] == nil {
-				rows[c.place] = roaring.New()
-			}
-			rows[c.place].Add(c.row)
-			needs[c] = to
-			left -= m.fold.sources[c.place].rowBytes()
-		}
-	}
-	var reads []read
-	for i, s := range m.fold.sources {
-		if rows[i] != nil {
-			reads = append(reads, s.reads(rows[i], m.policy.ReadBytes)...)
-		}
-	}
-	for p, err := range messages(ctx, reads, m.policy.Parallel, m.processMemory(), segments.Copies{}) {
-		if err != nil {
-			return err
-		}
-		to, value := needs[candidate{p.from.place, p.row}], p.Value
-		if older, ok := m.values[to]; ok {
-			value = fold.Merged(older, value)
-		}
-		m.values[to] = bytes.Clone(value) // that of p is valid until the next one
-	}
-	return nil
-}
-
-// rowBytes is about what a row takes in memory.
-func (s *source) rowBytes() int64 {
-	const links = 128
-	return links + s.segment.RowBytes/max(1, int64(s.rows()))
-}

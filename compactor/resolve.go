@@ -19,7 +19,7 @@ import (
 // few rows of an older segment lose, so that is what it has.
 type verdict struct {
 	rows  []rowSet // by source: of an original those that have won their key, of an older segment those that have lost it
-	links []link   // with fold=partial, in no order
+	links []link   // with fold=partial; the keys are in no order
 	dirty losses
 	older losses
 
@@ -324,7 +324,7 @@ type folded struct {
 	left    []*roaring.Bitmap // by source: of an original the rows that stay, of an older segment nil
 	died    []*roaring.Bitmap // by source: of an older segment the rows that this run deletes, of an original nil
 	older   map[string]int    // places of older segments, by object
-	links   []link            // with fold=partial, in order of row
+	links   []link            // with fold=partial
 	merger  valueMerger       // in a shuffle, in place of links; nil: no row gets members of others
 	report  manifest.Report
 

@@ -114,7 +114,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 	shape := shape{since: w.now, bytes: w.m.Settings.SegmentBytes, merges: f.merger}
 	shape.covers = segments.Range{After: r.After, Through: r.After}
 	if len(f.links) > 0 {
-		shape.merges = &merger{worker: w, fold: f, through: r.Through}
+		shape.merges = &merger{worker: w, fold: f, covers: r}
 	}
 	var reads []read // for the segments that cover shape.covers
 	flush := func() error {
@@ -395,9 +395,10 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	if s.bytes == w.m.Settings.SegmentBytes {
 		o.limit = segmentsize.For(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
 	}
+	copies := o.copies(ctx)
 	o.puts, ctx = errgroup.WithContext(ctx)
 	o.puts.SetLimit(1) // a segment is put while the next one is filled
-	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, w.processMemory(), o.copies()))
+	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, w.processMemory(), copies))
 	if putErr := o.puts.Wait(); putErr != nil {
 		return nil, 0, putErr // it is the cause of err
 	}
@@ -410,12 +411,16 @@ func (w *worker) processMemory() limits.Memory {
 }
 
 // copies says whether rows can be copied by columns. A batch goes into a segment whole, so it must be a small part of one.
-func (o *output) copies() segments.Copies {
+func (o *output) copies(ctx context.Context) segments.Copies {
 	s := o.m.Settings
-	if s.Layout != segments.LayoutColumns || o.merges != nil {
+	copies := segments.Copies{BatchBytes: s.BatchBytes, MostBytes: min(o.bytes/8, 6*s.BatchBytes)}
+	if o.merges != nil {
+		copies.Filter = o.merges.wholeRows(ctx)
+	}
+	if s.Layout != segments.LayoutColumns || (o.merges != nil && copies.Filter == nil) {
 		return segments.Copies{}
 	}
-	return segments.Copies{BatchBytes: s.BatchBytes, MostBytes: min(o.bytes/8, 6*s.BatchBytes)}
+	return copies
 }
 
 func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error {

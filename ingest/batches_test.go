@@ -2,8 +2,11 @@ package ingest_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"iter"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -16,6 +19,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
@@ -36,6 +40,8 @@ type batchCase struct {
 	format   format.Settings
 	topic    []string
 	rejects  bool
+	isExport bool        // each version is a snapshot
+	paths    input.Paths // of the topic with batches
 
 	hasMemberSum bool // the topic may use column checksums, so the checksum of its source can differ from that of the oracle
 }
@@ -43,19 +49,37 @@ type batchCase struct {
 func pickOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // newBatchCase draws the options for a file whose columns include id, n and at.
-func newBatchCase(r *rand.Rand, name string) batchCase {
-	c := batchCase{format: format.Settings{Name: name, Key: pickOf(r, "id", "id", "id", "n", "id,n", "")}, rejects: r.IntN(4) > 0}
-	if r.IntN(5) == 0 {
-		c.format.EventTime = pickOf(r, "at", "n")
+func newBatchCase(r *rand.Rand, name string) *batchCase {
+	c := &batchCase{format: format.Settings{Name: name, Key: pickOf(r, "id", "id", "id", "n", "id,n", "n,at,id", "")}, rejects: r.IntN(4) > 0}
+	f := &c.format
+	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	if name == format.Debezium {
+		f.Key, f.Unwrapped = pickOf(r, "", "", "id", "id,n"), oneIn(4)
 	}
-	if r.IntN(6) == 0 && c.format.Key != "" {
-		c.format.DeleteWhen = []string{"n=3"}
+	if oneIn(3) {
+		f.EventTime, f.IsFullLoad = pickOf(r, "at", "at", "n"), oneIn(6)
 	}
-	if name == format.CSV && r.IntN(4) == 0 {
-		c.format.NullText = []string{`\N`}
+	if oneIn(3) && f.Key != "" {
+		f.DeleteWhen = pickOf(r, []string{"n=3"}, []string{"n=3"}, []string{"n=3", "n=4"}, []string{"c0!="}, []string{"c1=paid"})
 	}
-	c.topic = []string{pickOf(r, "fold=last", "fold=last", "fold=partial", "fold=all", "order=event_time", "columns=detect")}
-	c.hasMemberSum = r.IntN(3) > 0
+	if oneIn(3) && !strings.Contains(f.Key, "at") {
+		f.Drop = pickOf(r, []string{"at"}, []string{"at"}, []string{"at", "c0"}, []string{"at", "other.a"}, []string{"c1.m"})
+	}
+	if oneIn(5) && name != format.Debezium {
+		f.Constants = []format.Constant{{Name: pickOf(r, "region", "region", "c0"), Value: pickOf(r, "eu", "1,5", `"é`), IsNull: oneIn(4)}}
+	}
+	if name == format.CSV && oneIn(4) {
+		f.NullText = []string{`\N`}
+	}
+	if name == format.CSV && oneIn(3) {
+		f.DecimalMark = pickOf(r, "comma", "comma", "point")
+	}
+	if name == format.NDJSON && oneIn(10) {
+		f.Value = "other"
+	}
+	c.topic = []string{pickOf(r, "fold=last", "fold=last", "fold=partial", "fold=first", "fold=all", "order=event_time", "columns=detect")}
+	c.hasMemberSum = !oneIn(3)
+	c.isExport = oneIn(4) && f.Key != ""
 	return c
 }
 
@@ -65,6 +89,7 @@ var bySegments = regexp.MustCompile(` \([^(]* added before, with .*\)|position \
 
 // outcome returns all that a user can see of a case, as lines.
 func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
+	t.Helper()
 	w := &world{t: t, store: new(mem.Store), now: now, pause: impatient}
 	var err error
 	secret := [segments.SecretBytes]byte{1} // a source has the digest of a key whose line may grow
@@ -75,7 +100,15 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	note := func(about string, what ...any) { seen = append(seen, about+": "+fmt.Sprint(what...)) }
 	s := w.settings()
 	s.Source, s.Format, s.MaxRejects = "file", c.format, 1<<20
-	s.Format.Warn = func(text string) { note("warning", bySegments.ReplaceAllString(text, "")) }
+	s.Format.Warn = func(text string) {
+		// A marked row causes no doubt if its own segment replaces it. The marks of all messages are compared below.
+		if !strings.Contains(text, "an update has not sent the column") {
+			note("warning", bySegments.ReplaceAllString(text, ""))
+		}
+	}
+	if slices.Contains(settings, "layout=columns") {
+		s.Paths = &c.paths
+	}
 	if c.rejects {
 		s.Reject = func(_ context.Context, rejected []segments.Message) error {
 			for _, m := range rejected {
@@ -86,7 +119,7 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	}
 	// The last version is read twice. Then its rows are compared one by one with the checksum that the batches have made.
 	for _, input := range append(slices.Clone(c.versions), c.versions[len(c.versions)-1]) {
-		result, err := ingest.Run(t.Context(), w.topic, bytes.NewReader(input), s)
+		result, err := c.run(t, w.topic, input, s)
 		if err != nil {
 			return []string{"error: " + bySegments.ReplaceAllString(err.Error(), "")}
 		}
@@ -95,7 +128,7 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	slices.Sort(seen)
 
 	for _, m := range w.rows() {
-		note("message", fmt.Sprintf("%v %v %q %v %q %v %d", m.Position, m.Kind, m.Key, m.Key == nil, m.Value, m.EventTime, m.EventNanos))
+		note("message", fmt.Sprintf("%v %v %q %v %q %v %d %v %v %v", m.Position, m.Kind, m.Key, m.Key == nil, m.Value, m.EventTime, m.EventNanos, m.PublishTime, m.Change, m.Exactness))
 	}
 	source := w.source("file")
 	if c.hasMemberSum {
@@ -104,6 +137,9 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	note("source", source)
 	for _, kind := range []manifest.DoubtKind{manifest.DoubtInput, manifest.DoubtRejects, manifest.DoubtUntimed, manifest.DoubtDeleteColumn} {
 		note("doubt", kind, w.latest().HasDoubt(kind))
+	}
+	if _, err := compactor.Run(t.Context(), w.topic, compactor.Job{}); err != nil {
+		t.Fatal(err)
 	}
 	reader, err := readerlib.Open(t.Context(), w.topic, readerlib.Options{})
 	if err != nil {
@@ -130,13 +166,37 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	return seen
 }
 
+func (c *batchCase) run(t *testing.T, topic *manifest.Topic, file []byte, s ingest.Settings) (ingest.Result, error) {
+	if !c.isExport {
+		return ingest.Run(t.Context(), topic, bytes.NewReader(file), s)
+	}
+	type seekable struct {
+		*bytes.Reader
+		io.Closer
+	}
+	open := func() (io.ReadCloser, ingest.Settings, error) {
+		return seekable{bytes.NewReader(file), io.NopCloser(nil)}, s, nil
+	}
+	result, err := ingest.Snapshot(t.Context(), topic, []ingest.Input{{Open: open}}, ingest.SnapshotSettings{
+		AllowMassDelete: true, AllowIncomplete: true,
+		Messages: func(ctx context.Context, m *manifest.Manifest) iter.Seq2[segments.Message, error] {
+			reader, err := readerlib.Open(ctx, topic, readerlib.Options{Version: readerlib.Numbered(m.Version)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return reader.Messages(ctx)
+		},
+	})
+	return result.Result, err
+}
+
 func (c *batchCase) check(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	split := []string{fmt.Sprint("batch_bytes=", 1024<<r.IntN(8)), fmt.Sprint("segment_bytes=", 32<<10<<r.IntN(8))}
 	got, want := c.outcome(t, append(split, "layout=columns")...), c.outcome(t, "layout=rows")
 	for i := range max(len(got), len(want)) {
 		if i == min(len(got), len(want)) || got[i] != want[i] {
-			t.Fatalf("with %v, %v and %+v, batches give\n%.700q\nand rows give\n%.700q", split, c.topic, c.format, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
+			t.Fatalf("with %v, %v, export=%v and %+v, batches give\n%.700q\nand rows give\n%.700q", split, c.topic, c.isExport, c.format, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
 		}
 	}
 }
@@ -168,6 +228,46 @@ func FuzzBatchesOfParquet(f *testing.F) {
 
 func FuzzBatchesOfArrow(f *testing.F) {
 	fuzzBatches(f, format.Arrow, drawArrow, "", "", "é", "\xff\"")
+}
+
+func FuzzBatchesOfEvents(f *testing.F) {
+	for seed := range uint64(tier.Rounds(f, 30, 120, 1200)) {
+		f.Add(seed, []byte([]string{"", "", "", "", "\n", "/*\n", " ", `"`, "\xff", "0", "-", "\n\n", ".5"}[seed%13]))
+	}
+	f.Fuzz(func(t *testing.T, seed uint64, damage []byte) {
+		r := rand.New(rand.NewPCG(seed, 62))
+		c := newBatchCase(r, format.Debezium)
+		c.versions = versionsOf(r, drawEvents(r, &c.format, 20<<r.IntN(10), 2+r.IntN(800)), damage)
+		c.check(t, r)
+	})
+}
+
+// The fuzz targets would also pass if each odd row kept its whole file from batches.
+func TestOrdinaryRowsComeInBatchesWithAllOptions(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{format.NDJSON, format.CSV, format.Parquet, format.Arrow, format.Debezium} {
+		for seed := range uint64(tier.Rounds(t, 8, 40, 400)) {
+			r := rand.New(rand.NewPCG(seed, 98))
+			c := newBatchCase(r, name)
+			f := &c.format
+			f.Value, f.Drop = "", slices.DeleteFunc(f.Drop, func(column string) bool { return column != "at" })
+			if name == format.Debezium {
+				c.isExport = false
+			} else {
+				f.Key = cmp.Or(f.Key, "id")
+			}
+			c.versions = [][]byte{drawOrdinary(r, c, 1500)}
+
+			split := []string{"batch_bytes=4096", "layout=columns"}
+			if got, want := c.outcome(t, split...), c.outcome(t, "layout=rows"); !slices.Equal(got, want) || strings.HasPrefix(got[0], "error") {
+				t.Fatalf("%s, seed %d, %v and %+v: batches give\n%.700q\nand rows give\n%.700q", name, seed, c.topic, *f, got, want)
+			}
+			// A file of this size is compared row by row when it is read again.
+			if counts := c.paths.Counts(); counts.InBatches < 1200 {
+				t.Errorf("%s, seed %d, %v and %+v: of 1500 rows, %+v", name, seed, c.topic, *f, counts)
+			}
+		}
+	}
 }
 
 func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
@@ -232,7 +332,7 @@ func TestAnIndexBeyondAParquetDictionaryIsAnError(t *testing.T) {
 			t.Fatalf("the file of %s has no bit-packed indexes", typ)
 		}
 		file.Bytes()[at+30] = indexes0123
-		c := batchCase{versions: [][]byte{file.Bytes()}, format: format.Settings{Name: format.Parquet, Key: "id"}}
+		c := &batchCase{versions: [][]byte{file.Bytes()}, format: format.Settings{Name: format.Parquet, Key: "id"}}
 		for _, layout := range []string{"layout=columns", "layout=rows"} {
 			if got := c.outcome(t, layout); !strings.Contains(got[0], "dictionary index 3 is out of bounds") {
 				t.Errorf("%s with %s gives %.200q, want an error", typ, layout, got)

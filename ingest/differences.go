@@ -3,12 +3,9 @@ package ingest
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io"
+	"iter"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -18,15 +15,17 @@ import (
 // differences are the messages that make a snapshot the state of one version of its topic.
 type differences struct {
 	*snapshot
-	rule   fold.Rule
-	renews segments.Millis // an unchanged value whose key had no message since is added again
+	join       *reconcile.Join
+	newBatches []reconcile.NewBatch // that the join has not seen
+	rule       fold.Rule
+	renews     segments.Millis // an unchanged value whose key had no message since is added again
 
 	comparison *manifest.Comparison
 	lineEnds   *manifest.Source // to be stored with the differences, or nil; see check
 
 	live, same, deletes int64 // keys: with a value in the topic; that stay as they are; that the snapshot lacks
 	updates             int64 // messages before these deletes
-	wanted              int64 // keys of the inputs
+	wantedKeys          int64 // keys of the inputs
 	repeated, erased    int64 // keys: in several inputs; that come back after an erasure
 	older               int64 // rows that would have lost by their event time
 
@@ -36,12 +35,23 @@ type differences struct {
 
 // find compares the rows with a version.
 func (d *differences) find(ctx context.Context, version *manifest.Manifest) error {
-	if err := d.join.ReadStored(d.Messages(ctx, version)); err != nil {
+	const passes = 8 // with more, the join alone would be as fast
+	settled, err := d.wanted.Compare(ctx, d.join, reconcile.Comparing{
+		Stored: func() iter.Seq2[segments.Message, error] { return d.Messages(ctx, version) }, Passes: passes,
+		MayStay:      func(m *segments.Message) bool { return m.PublishTime >= d.renews },
+		KeepsBatches: version.ErasedIn == 0,
+	})
+	if err != nil {
 		return err
+	}
+	d.live, d.same, d.wantedKeys, d.newBatches = settled.Unchanged, settled.Unchanged, settled.Unchanged, settled.New
+	for _, b := range settled.New {
+		d.wantedKeys += int64(b.Rows)
+		d.updates += int64(b.Rows)
 	}
 	return d.join.Each(ctx, func(held, want *reconcile.State) error {
 		if want.Key != nil {
-			d.wanted++
+			d.wantedKeys++
 		}
 		if d.inputOf(want.FirstNumber) != d.inputOf(want.Number) {
 			d.repeated++
@@ -116,86 +126,3 @@ func (d *differences) compare(topic, input *reconcile.State) error {
 	d.updates += int64(n)
 	return err
 }
-
-// differenceReader is the appender.Reader of the differences. Its cursor is the record of the export.
-type differenceReader struct {
-	appender.NoCursor
-	*differences
-
-	next     func(*reconcile.Difference) error
-	types    []typesFrom
-	record   reconcile.Difference
-	messages [2]segments.Message
-	line     int64
-
-	isRead          bool
-	completesExport bool // the marked commit has the last differences
-}
-
-// Load refuses any version but the one that was compared, with the commits of this run.
-func (r *differenceReader) Load(ctx context.Context, a *appender.Appender) error {
-	m := a.Version()
-	err := r.comparison.Check(ctx, m)
-	hasOtherAppends := m.Last != r.comparison.With.Last && m.Last != a.LastCommitted()
-	if hasOtherAppends || errors.Is(err, manifest.ErrConflict) {
-		return errMoved
-	}
-	return err
-}
-
-func (r *differenceReader) Next(_ context.Context, rec *appender.Record) error {
-	if err := r.next(&r.record); err != nil {
-		r.isRead = err == io.EOF
-		return err
-	}
-	r.line++
-	*rec = format.Record{Line: r.line, Messages: append(r.messages[:0], r.record.Message)}
-	switch {
-	case r.record.Part != reconcile.Pending:
-		rec.Messages[0].PublishTime = format.Untimed
-	case r.record.Following > 0:
-		rec.Messages[0] = r.record.Clone()
-		if err := r.next(&r.record); err != nil {
-			return err
-		}
-		rec.Messages = append(rec.Messages, r.record.Message)
-		makeEntry(rec)
-	}
-	if r.record.Part <= reconcile.Rows {
-		for len(r.types) > 1 && r.types[1].row <= r.record.Number {
-			r.types = r.types[1:]
-		}
-		rec.Types = r.types[0].types
-	}
-	return nil
-}
-
-// makeEntry makes the messages of a record one entry.
-func makeEntry(rec *appender.Record) {
-	rec.Batch = true
-	for i := range rec.Messages {
-		rec.Messages[i].Position.Batch, rec.Messages[i].BatchSize = int32(i), int32(len(rec.Messages))
-	}
-}
-
-// Mark leaves an export with rejects incomplete, so that it is read again.
-func (r *differenceReader) Mark() { r.completesExport = r.isRead && r.result.Rejected == 0 }
-
-func (r *differenceReader) Save(to *manifest.Append, hasRows bool) appender.Urgency {
-	c := *r.comparison
-	c.IsComplete = r.completesExport
-	to.Comparison = &c
-	if hasRows && r.lineEnds != nil {
-		to.Sources = append(to.Sources, *r.lineEnds)
-	}
-	if c.IsComplete && r.settle(to) {
-		return appender.Required
-	}
-	isRecorded := c.Record.Equals(c.Export, c.With) || !c.IsComplete && c.Record.Files == c.Export.Files
-	if c.Source == "" || isRecorded || r.count == 0 && r.result.Rejected == 0 {
-		return appender.Unchanged
-	}
-	return appender.Required
-}
-
-func (r *differenceReader) Committed(context.Context) { r.comparison.Commits++ }

@@ -91,8 +91,9 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	s := &snapshot{topic: t, types: []typesFrom{{0, settings.Types}}}
 	s.MaxMemory = cmp.Or(settings.MaxMemory, 512<<20)
 	d := &differences{snapshot: s, rule: fold.Of(base.Settings), comparison: &manifest.Comparison{With: base}}
-	s.join = reconcile.NewJoin(t.Hasher(), d.rule, s.MaxMemory)
-	defer s.join.Close()
+	s.wanted, d.join = spooledFor(base, s.MaxMemory), reconcile.NewJoin(t.Hasher(), d.rule, s.MaxMemory)
+	defer s.wanted.Close()
+	defer d.join.Close()
 	r := &reconciliation{
 		differenceReader: differenceReader{differences: d, types: s.types},
 		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
@@ -101,22 +102,22 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	if err := r.read(settings.Wanted); err != nil {
 		return Result{}, err
 	}
-	if err := s.join.ReadStored(settings.Stored); err != nil {
+	if err := r.compareDigests(ctx, &settings); err != nil {
 		return Result{}, err
 	}
 	if settings.HeldBack != nil {
-		if err := s.join.ReadPending(settings.HeldBack); err != nil {
+		if err := d.join.ReadPending(settings.HeldBack); err != nil {
 			return Result{}, err
 		}
 	}
-	err := s.join.Each(ctx, func(held, want *reconcile.State) error { return r.compare(ctx, held, want) })
+	err := d.join.Each(ctx, func(held, want *reconcile.State) error { return r.compare(ctx, held, want) })
 	if err != nil {
 		return Result{}, err
 	}
 	if r.decision, err = settings.Decide(r.counts); err != nil || r.decision.IsDryRun {
 		return Result{}, err
 	}
-	if r.next, err = s.join.Differences(ctx); err != nil {
+	if r.next, err = d.join.Differences(ctx); err != nil {
 		return Result{}, err
 	}
 	adding := Settings{Writer: settings.Writer, MaxMemory: s.MaxMemory}
@@ -150,7 +151,7 @@ func (r *reconciliation) read(log iter.Seq2[segments.Message, error]) error {
 		switch {
 		case err != nil:
 		case m.Key != nil:
-			err = r.join.AddWanted(&m, r.count, nil)
+			err = r.wanted.Add(&m, r.count)
 		case m.Value != nil:
 			err = r.join.Emit(reconcile.Place{Part: reconcile.Keyless, Number: r.count}, m)
 		}
@@ -159,6 +160,17 @@ func (r *reconciliation) read(log iter.Seq2[segments.Message, error]) error {
 		}
 	}
 	return nil
+}
+
+// compareDigests counts the keys that are plainly unchanged, and gives the others to the join.
+func (r *reconciliation) compareDigests(ctx context.Context, s *ReconcileSettings) error {
+	how := reconcile.Comparing{Stored: func() iter.Seq2[segments.Message, error] { return s.Stored }, Passes: 1}
+	if s.HeldBack == nil { // otherwise a key can have messages that only the join sees
+		how.MayStay = func(*segments.Message) bool { return true }
+	}
+	settled, err := r.wanted.Compare(ctx, r.join, how)
+	r.counts.Unchanged = settled.Unchanged
+	return err
 }
 
 // compare adds the differences of one key. They are counted against what the topic has now, and apply after the held-back messages.

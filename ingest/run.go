@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/append/change"
 	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
@@ -76,6 +77,9 @@ type Settings struct {
 
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
+
+	// Paths is for the jobs of this module, which count the records that are read in batches. Other programs leave it nil.
+	Paths *record.Paths
 
 	// Keys yields the keys that an input which empties a table may delete, and may yield keys that the topic lacks. If it
 	// is nil, such an input deletes all keys that have a value.
@@ -197,12 +201,18 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 // batchOpener is opener for a run that takes column batches.
 func batchOpener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
-		o := s.options(s.Format.Unit(), new(cursor.Stream))
-		if most := appender.BatchBytes(m.Settings, &o); most > 0 {
-			s.Format.Batching = rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most, SkipsJSON: m.ColumnChecksums != ""}
-		}
+		s.Format.Batching = batchingFor(m, new(s.options(s.Format.Unit(), new(cursor.Stream))))
 		return opener(ctx, in, s)(m)
 	}
+}
+
+// batchingFor returns which batches a run behind a version admits.
+func batchingFor(m *manifest.Manifest, o *appender.Options) rows.Batching {
+	most := appender.BatchBytes(m.Settings, o)
+	if most == 0 {
+		return rows.Batching{}
+	}
+	return rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most, SkipsJSON: m.ColumnChecksums != ""}
 }
 
 // orInterrupt combines two values of format.Settings.Interrupt. The first may be nil.
@@ -301,6 +311,8 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o.IsOfSource = unit != format.Messages
 	if unit == format.Messages {
 		o.Skip = s.Skip
+	} else {
+		o.Paths = s.Paths
 	}
 	if s.Omit != nil {
 		o.Omit = func(ctx context.Context, rec *format.Record, message int) (bool, error) {

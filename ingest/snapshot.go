@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -101,13 +102,13 @@ func Snapshot(ctx context.Context, t *manifest.Topic, inputs []Input, settings S
 	settings.MaxMemory = cmp.Or(settings.MaxMemory, 512<<20)
 	s := &snapshot{SnapshotSettings: settings, topic: t, unended: make(map[uint64]bool)}
 	s.result.Result = Result{State: AlreadyIngested, First: segments.None, Last: segments.None}
-	s.join = reconcile.NewJoin(t.Hasher(), fold.Rule(0), settings.MaxMemory) // each comparison sets the rule
-	defer s.join.Close()
 	began, err := t.Recent(ctx)
-	if err == nil {
-		s.began = began.Version
-		err = began.CheckWritable()
+	if err != nil {
+		return s.result, t.Diagnose(ctx, err)
 	}
+	s.began, s.wanted = began.Version, spooledFor(began, settings.MaxMemory)
+	defer s.wanted.Close()
+	err = began.CheckWritable()
 	for i := 0; err == nil && i < len(inputs); i++ {
 		err = s.read(ctx, began, inputs[i])
 	}
@@ -117,6 +118,14 @@ func Snapshot(ctx context.Context, t *manifest.Topic, inputs []Input, settings S
 	s.result.Rows += int64(s.count)
 	err = conflict.Policy{On: []error{errMoved}, MaxTries: maxComparisons}.Retry(ctx, t, func() error { return s.apply(ctx) })
 	return s.result, err
+}
+
+// spooledFor returns an empty list of rows that will be compared with a version, or a later one.
+func spooledFor(m *manifest.Manifest, maxMemory int64) *reconcile.Spooled {
+	if m.Last.IsNone() {
+		return reconcile.NewSpooled(nil, maxMemory)
+	}
+	return reconcile.NewSpooled(new(fold.Of(m.Settings)), maxMemory)
 }
 
 const maxComparisons = 10
@@ -131,14 +140,14 @@ type snapshot struct {
 	adding Settings         // of the run that adds the differences
 	result SnapshotResult
 
-	spelling string           // of the keys of the last input
-	join     *reconcile.Join  // the rows are its wanted side
-	count    uint64           // of rows
-	ends     []uint64         // the count after each input
-	types    []typesFrom      // of rows
-	unended  map[uint64]bool  // numbers of last rows without a line end
-	hasBlank bool             // an input has no bytes
-	doubts   []manifest.Doubt // that the inputs give cause for
+	spelling string             // of the keys of the last input
+	wanted   *reconcile.Spooled // the rows
+	count    uint64             // of rows
+	ends     []uint64           // the count after each input
+	types    []typesFrom        // of rows
+	unended  map[uint64]bool    // numbers of last rows without a line end
+	hasBlank bool               // an input has no bytes
+	doubts   []manifest.Doubt   // that the inputs give cause for
 
 	scanner jsonscan.Lenient
 	room    []byte
@@ -168,6 +177,14 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		return fmt.Errorf("%w for a snapshot: %s is a log", ErrFormat, settings.Format.Name)
 	}
 	settings.Format.IsSnapshot = true
+	paths := record.PathCounter{Paths: settings.Paths}
+	defer paths.Flush()
+	options := settings.options(unit, s)
+	paths.Because(appender.RunRefusal(m.Settings, &options))
+	if !settings.Format.HasEvents() { // a snapshot keeps neither their publish times nor their change ids
+		settings.Format.Batching = batchingFor(m, &options)
+		settings.Format.Batching.SkipsFormer = true
+	}
 	records, err := opener(ctx, in, settings.withinMemoryOf(s.topic))(m)
 	if err != nil {
 		return err
@@ -183,7 +200,23 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 	memory := limits.Memory(s.topic.Env().MaxMemory)
 	var rec format.Record
 	n := 0
-	for err = records.Next(&rec); err != io.EOF; err = records.Next(&rec) {
+	for {
+		b, why := records.OfferBatch(record.SumOfTexts)
+		if b != nil && b.Rows.Counts().Keyless == 0 {
+			records.TakeBatch()
+			paths.AddBatch(len(b.Lines))
+			n += len(b.Lines)
+			report()
+			if err := s.takeBatch(b); err != nil {
+				return err
+			}
+			continue
+		}
+		paths.Because(why)
+		if err = records.Next(&rec); err == io.EOF {
+			break
+		}
+		paths.AddOne()
 		if err == nil && len(rec.Omissions) > 0 {
 			err = unit.BadRecord(&rec, fmt.Errorf("column %q was not sent, and a snapshot needs whole rows", rec.Omissions[0].Columns[0]))
 		}
@@ -253,9 +286,7 @@ func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone b
 	case slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return m.Key == nil }):
 		return unit.BadRecord(rec, option.Errorf("it has no key, which each row of a snapshot needs; {key} names the column"))
 	}
-	if len(s.types) == 0 || s.types[len(s.types)-1].types != rec.Types {
-		s.types = append(s.types, typesFrom{s.count, rec.Types})
-	}
+	s.noteTypes(rec.Types)
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
 		m.PublishTime = 0
@@ -266,12 +297,32 @@ func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone b
 		if rec.Unended {
 			s.unended[s.count] = true
 		}
-		if err := s.join.AddWanted(m, s.count, nil); err != nil {
+		if err := s.wanted.Add(m, s.count); err != nil {
 			return err
 		}
 		s.count++
 	}
 	return nil
+}
+
+// takeBatch is take for the records of a batch, which have keys.
+func (s *snapshot) takeBatch(b *record.ColumnBatch) error {
+	s.noteTypes(b.Types)
+	if values := b.Rows.Shredded(); values != nil && s.OnMember != nil {
+		for _, name := range values.Members() {
+			s.OnMember([]byte(name))
+		}
+	}
+	first := s.count
+	s.count += uint64(len(b.Lines))
+	return s.wanted.AddBatch(b.Rows, first)
+}
+
+// noteTypes takes those of the next rows.
+func (s *snapshot) noteTypes(types *declared.Type) {
+	if len(s.types) == 0 || s.types[len(s.types)-1].types != types {
+		s.types = append(s.types, typesFrom{s.count, types})
+	}
 }
 
 // noteMembers passes the names in a value to s.OnMember.
@@ -321,7 +372,8 @@ func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err er
 		snapshot: s, rule: fold.Of(base.Settings), renews: renewsBefore(base.Settings, s.topic.Now()),
 		comparison: &manifest.Comparison{With: base, Source: s.Source, Export: s.Export, ReadAfter: s.began, IsOld: s.IsOld},
 	}
-	s.join.Restart(d.rule)
+	d.join = reconcile.NewJoin(s.topic.Hasher(), d.rule, s.MaxMemory)
+	defer d.join.Close()
 	if s.Source != "" {
 		if d.comparison.Record, err = base.ExportRecord(ctx, s.Source); err != nil {
 			return err
@@ -334,7 +386,7 @@ func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err er
 		return err
 	}
 	d.raiseDoubts()
-	next, err := s.join.Differences(ctx)
+	next, err := d.join.Differences(ctx)
 	if err != nil {
 		return err
 	}
@@ -382,7 +434,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 		return err
 	}
 	if d.repeated > 0 && d.CheckRepeated != nil {
-		if err := d.CheckRepeated(d.repeated, d.wanted); err != nil {
+		if err := d.CheckRepeated(d.repeated, d.wantedKeys); err != nil {
 			return err
 		}
 	}

@@ -67,6 +67,7 @@ var features = []feature{
 	columnSegments,
 	columnChecksums,
 	sourceSums,
+	timedSums,
 	historyFeature,
 	historyNameFeature,
 	detectedColumns,

@@ -220,6 +220,8 @@ type AppendHistory struct {
 	// NeedsPoints says that the origin has consistent points. Point is the one at Origin.Through, or nil.
 	NeedsPoints bool
 	Point       *Point
+
+	HasColumnChecksums bool // as in Append
 }
 
 func (AppendHistory) kind() string { return Append{}.kind() }
@@ -229,7 +231,7 @@ func (e AppendHistory) apply(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	if e.Segment != nil {
-		rows := Append{Segments: []Segment{*e.Segment}, Ledgers: e.Ledgers}
+		rows := Append{Segments: []Segment{*e.Segment}, Ledgers: e.Ledgers, HasColumnChecksums: e.HasColumnChecksums}
 		if err := rows.addSegments(ctx, m); err != nil {
 			return err
 		}
@@ -258,6 +260,8 @@ type RebuildHistory struct {
 	Outputs []Segment         // they cover all entries of Was, which is compacted and not empty
 	Ledgers []segments.Ledger // of each output, in order
 	Origin  Origin
+
+	HasColumnChecksums bool // as in Append
 }
 
 func (RebuildHistory) kind() string { return Rebuild{}.kind() }
@@ -271,6 +275,9 @@ func (e RebuildHistory) apply(ctx context.Context, m *Manifest) error {
 	}
 	if err := checkSegments(e.Outputs, segments.Range{After: segments.None, Through: m.Last}); err != nil {
 		return err
+	}
+	if e.HasColumnChecksums {
+		m.ColumnChecksums = ColumnChecksumsUsed
 	}
 	m.RebuiltIn, m.CompactedAt = m.Version, m.Time
 	m.Report = &Report{Older: OlderAccount{Superseded: m.CompactedTotals().Live}}

@@ -105,6 +105,7 @@ func (s Source) Begin() int64 {
 const (
 	MemberSumMark = "members " // of the members of its rows, without their JSON
 	ValueSumMark  = "values "  // of another hash of their JSON
+	TimedSumMark  = "timed "   // of their members and their event times
 )
 
 func (s Source) hasNewerSum() bool {
@@ -113,6 +114,11 @@ func (s Source) hasNewerSum() bool {
 
 // sourceSums is named once a source has had such a checksum. An import that ignored it could take a changed file for the counted one.
 var sourceSums = feature{name: "source_sums", need: byWriters}
+
+func (s Source) hasTimedSum() bool { return strings.HasPrefix(s.Origin, TimedSumMark) }
+
+// timedSums is the same for TimedSumMark.
+var timedSums = feature{name: "timed_sums", need: byWriters}
 
 // An alias reserves its name, and stands for another source. Its Origin has aliasMark and what it stands for.
 const aliasMark = "alias:"

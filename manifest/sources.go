@@ -112,6 +112,9 @@ func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []stri
 	if slices.ContainsFunc(sources, Source.hasNewerSum) {
 		m.require(sourceSums)
 	}
+	if slices.ContainsFunc(sources, Source.hasTimedSum) {
+		m.require(timedSums)
+	}
 	if !m.HasManySources() && m.lists.Sources.sum().Items > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {
 			return err

@@ -1,10 +1,12 @@
 package segments
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
@@ -34,12 +36,9 @@ func NewBatch() *Batch { return &Batch{contents: newContents()} }
 // values, none of which is whole or missing. keys is a column of texts without nulls, or nil. first and last are two of the messages.
 // Of their other fields only the transaction and the milliseconds of the event time count.
 func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Message) *Batch {
-	b := &Batch{contents: newContents(), first: first, last: last}
-	b.values, b.isShredded = values, true
+	b := newColumnBatch(values.Rows, values, keys)
+	b.first, b.last = first, last
 	c := b.columns
-	c.rows = values.Rows
-	c.arrays[columnKind].data = padded(c.arrays[columnKind].data, c.rows) // KindMessage
-	b.tally.counts.Messages = int64(c.rows)
 	if txn := first.Txn; txn.Valid {
 		c.arrays[columnTxnMost].fill(int64(txn.V.Most), c.rows)
 		c.arrays[columnTxnLeast].fill(int64(txn.V.Least), c.rows)
@@ -49,13 +48,27 @@ func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Messag
 		c.arrays[columnEvent].fill(int64(first.EventTime.V), c.rows)
 		b.tally.addEvent(first.EventTime)
 	}
-	b.bytes = int64(c.rows)*new(Message).Bytes() + int64(values.Bytes())
+	return b
+}
+
+// newColumnBatch returns a batch of so many messages that have only keys and values, without its ends. Both may be nil.
+func newColumnBatch(rows int, values *shred.Batch, keys *shred.Array) *Batch {
+	b := &Batch{contents: newContents()}
+	b.values, b.isShredded = values, true
+	c := b.columns
+	c.rows = rows
+	c.arrays[columnKind].data = padded(c.arrays[columnKind].data, rows) // KindMessage
+	b.tally.counts.Messages = int64(rows)
+	b.bytes = int64(rows) * new(Message).Bytes()
+	if values != nil {
+		b.bytes += int64(values.Bytes())
+	}
 	if keys == nil {
-		b.tally.counts.Keyless = int64(c.rows)
+		b.tally.counts.Keyless = int64(rows)
 		return b
 	}
 	column := &c.arrays[columnKey]
-	column.markAll(c.rows)
+	column.markAll(rows)
 	column.offsets = append(column.offsets, arrow.GetBytes(keys.Offsets)...)
 	column.data = append(column.data, keys.Data...)
 	b.bytes += int64(len(keys.Data))
@@ -93,6 +106,9 @@ func (b *Batch) Len() int { return b.columns.rows }
 // Bytes returns the size of the rows (Message.Bytes).
 func (b *Batch) Bytes() int64 { return b.bytes }
 
+// Counts returns how many rows of each kind the batch has.
+func (b *Batch) Counts() Counts { return b.tally.counts }
+
 // Ends returns the first and the last message of a finished batch. The caller must not change them.
 func (b *Batch) Ends() (first, last *Message) { return &b.first, &b.last }
 
@@ -109,7 +125,7 @@ func (b *Batch) EachValue(do func(value []byte)) {
 	b.eachValue(func(_ int, value []byte) { do(value) })
 }
 
-// HasEqualHeaders reports whether Header returns the same for all rows, apart from the bytes of their keys.
+// HasEqualHeaders reports whether Header returns the same for all rows, apart from the bytes of their keys and their publish times.
 func (b *Batch) HasEqualHeaders() bool {
 	counts := b.tally.counts
 	hasOneTime := b.tally.minEvent == b.tally.maxEvent && b.columns.arrays[columnEvent].set%b.Len() == 0 && len(b.columns.nanos) == 0
@@ -119,7 +135,7 @@ func (b *Batch) HasEqualHeaders() bool {
 // someValue stands for the value of a row, which is not empty.
 var someValue = []byte("{}")
 
-// Header sets the kind, the key and the event time of m to those of a row. The key shares the memory of the batch. The value only
+// Header sets the kind, the key and the times of m to those of a row. The key shares the memory of the batch. The value only
 // tells whether the row is a tombstone.
 func (b *Batch) Header(row int, m *Message) {
 	c := b.columns
@@ -130,6 +146,9 @@ func (b *Batch) Header(row int, m *Message) {
 	}
 	if events := &c.arrays[columnEvent]; events.isSet(row) {
 		m.EventTime = Some(Millis(little.Uint64(events.data[8*row:])))
+	}
+	if c.hasPublishTimes() {
+		m.PublishTime = Millis(little.Uint64(c.arrays[columnPublish].data[8*row:]))
 	}
 	if nanosBytes*row < len(c.nanos) {
 		m.EventNanos = int32(little.Uint32(c.nanos[nanosBytes*row:]))
@@ -145,10 +164,7 @@ func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) erro
 	head, tail := &rows.first, &rows.last
 	head.Position, head.BatchSize = first, 1
 	tail.Position, tail.BatchSize = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1
-	if !rows.columns.hasPublishTimes() {
-		head.PublishTime, tail.PublishTime = published, published
-		rows.tally.minPublish, rows.tally.maxPublish = published, published
-	}
+	rows.publish(published)
 	rows.ledgers = []Ledger{ledgerOf(head, tail, rows.tally.maxPublish)}
 	if err := w.appendBatch(rows); err != nil {
 		return fmt.Errorf("append rows at %s: %w", first, err)
@@ -166,6 +182,18 @@ func ledgerOf(first, last *Message, maxPublish Millis) Ledger {
 		l.FirstRow = FingerprintOf(first)
 	}
 	return l
+}
+
+// OnlyLedger describes the rows of a segment whose rows are all of one ledger. Like Batch, it is for the packages of this module.
+func (f *File) OnlyLedger(ctx context.Context) (Ledger, error) {
+	var ends []Message
+	for m, err := range f.Gather(ctx, roaring.BitmapOf(0, uint32(f.info.Counts.Rows()-1))) {
+		if err != nil {
+			return Ledger{}, err
+		}
+		ends = append(ends, m.Clone())
+	}
+	return ledgerOf(&ends[0], &ends[len(ends)-1], f.info.MaxPublish), nil
 }
 
 // appendLedger adds later rows to a list of ledgers.

@@ -14,6 +14,16 @@ import (
 type Copies struct {
 	BatchBytes int64 // of the writer, which has LayoutColumns
 	MostBytes  int64 // that the messages of a batch can have (Message.Bytes)
+
+	// Filter must accept the picked rows of each block. It may be nil.
+	Filter CopyFilter
+}
+
+// CopyFilter chooses the rows that may be copied. It is safe for concurrent use, and can be compared with ==. Like Batch, it is for the packages of
+// this module.
+type CopyFilter interface {
+	// Accepts gets a block that was read as Typed, and some of its rows.
+	Accepts(block *Rows, rows []int) bool
 }
 
 // batchRows returns how many of some rows of a file go into each batch, or 0 if they make none. blocks are those that have the rows.
@@ -55,7 +65,7 @@ var errNoCopy = errors.New("the rows make no batch")
 
 // add copies the picked rows of a block.
 func (c *copier) add(block *Rows) error {
-	if block.shapes == nil {
+	if block.shapes == nil || (c.Filter != nil && !c.Filter.Accepts(block, block.picked)) {
 		return errNoCopy
 	}
 	for picked := block.picked; len(picked) > 0; {

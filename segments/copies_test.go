@@ -60,7 +60,7 @@ func TestRowsThatAreCopiedByColumnsStayTheSame(t *testing.T) {
 		}
 
 		w := NewWriter(settings, testHasher())
-		inBatches += copyRows(t, from, picked, w, Copies{settings.BatchBytes, 6 * settings.BatchBytes}, 20<<r.IntN(5))
+		inBatches += copyRows(t, from, picked, w, Copies{BatchBytes: settings.BatchBytes, MostBytes: 6 * settings.BatchBytes}, 20<<r.IntN(5))
 		var size int64
 		for i := range want {
 			size += want[i].Bytes()

@@ -87,6 +87,9 @@ func (e *Excerpt) Value(row int, room *[]byte) (value []byte, err error) {
 	return *room, nil
 }
 
+// Shapes returns those of the values that lie in columns, or nil if they were not read. Like Projection, it is for the packages of this module.
+func (e *Excerpt) Shapes() *shred.Shapes { return e.shapes }
+
 // Corrupt returns the error for a row whose columns have something that no writer stores.
 func (e *Excerpt) Corrupt(row int) error {
 	return &CorruptError{Object: e.object, Batch: -1, Err: fmt.Errorf("row %d has a damaged value", int(e.First)+row)}

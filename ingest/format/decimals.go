@@ -2,23 +2,21 @@ package format
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
-	"github.com/ledgerfold/ledgerfold/internal/util/option"
-	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The cell 1.200 is 1.2 in an English file, and 1200 in a German one. Tables read it as 1.2. The two layers of this
-// file keep that from happening to a file with decimal commas.
+// The cell 1.200 is 1.2 in an English file, and 1200 in a German one. Tables read it as 1.2. The layers doubtfulPoints and
+// decimalCommas keep that from happening to a file with decimal commas.
 
 // The values of Settings.DecimalMark.
 const (
@@ -41,111 +39,6 @@ var (
 	twoMeanings = lazy.Regexp(`^"[-+]?[1-9]\d{0,2}[.,]\d{3}"$`)
 )
 
-// decimalCommas is a layer over the rows of a CSV file that has decimal commas by Settings.DecimalMark. It writes
-// their numbers as JSON does: 1.234,50 becomes 1234.50. The columns of the key stay as they are.
-type decimalCommas struct {
-	format
-	settings *Settings
-	keys     []string
-	scanner  jsonscan.Scanner
-	message  [1]segments.Message
-	row      []byte
-
-	hasComma, hasAddress bool
-	hasWarned            bool            // of decimal points
-	points, thousands    map[string]bool // the columns that have had a cell as 2.5, and one as 3.125
-}
-
-func newDecimalCommas(in format, s *Settings) *decimalCommas {
-	f := &decimalCommas{format: in, settings: s, points: map[string]bool{}, thousands: map[string]bool{}}
-	for _, p := range s.rules().Key {
-		f.keys = append(f.keys, p.String())
-	}
-	return f
-}
-
-func (f *decimalCommas) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil || len(rec.Messages) != 1 {
-		return err
-	}
-	row := rec.Messages[0].Value
-	f.row = f.row[:0]
-	copied := 0
-	for _, m := range cellsOf(&f.scanner, row) {
-		isKey := func(name string) bool { return colname.Finds(m.Name(row), name) }
-		if cell := m.Value(row); mayBeNumber(cell) && !slices.ContainsFunc(f.keys, isKey) && f.see(m.Name(row), cell) {
-			f.row = appendWithPoint(append(f.row, row[copied:m.From]...), cell)
-			copied = int(m.To)
-		}
-	}
-	f.row = append(f.row, row[copied:]...)
-	isOneNumber := mayBeNumber(row) && f.see([]byte(f.settings.Value), fmt.Appendf(nil, `"%s"`, row)) // the value is one column
-	if !f.hasWarned && f.hasDecimalPoints() {
-		if f.settings.MayHaveDecimalPoints {
-			return f.settings.Unit().Bad(rec, option.Errorf("the file has numbers with a decimal point, as in 2.5, but earlier files had decimal commas, "+
-				"with which a cell such as 3.125 is 3125; say which it is with {decimal-mark %s} or {decimal-mark %s}", decimalPoint, decimalComma))
-		}
-		f.settings.Warn("the decimal mark is a comma, so a cell such as 3.125 is read as 3125, although the file also has cells such as 2.5, which stay as they are")
-		f.hasWarned = true
-	}
-	if isOneNumber {
-		f.row = appendWithPoint(f.row[:0], row)
-	} else if copied == 0 {
-		return nil
-	}
-	f.message[0] = rec.Messages[0]
-	f.message[0].Value = f.row
-	replaceMessages(rec, f.message[:])
-	return nil
-}
-
-// see notes what a cell shows about the decimal mark, and reports whether it is a number to rewrite.
-func (f *decimalCommas) see(column, cell []byte) bool {
-	switch {
-	case !commaNumber().Match(cell):
-		if !f.points[string(column)] && pointNumber().Match(cell) {
-			f.points[string(column)] = true
-		}
-		return false
-	case twoMeanings().Match(cell):
-		if !f.thousands[string(column)] && bytes.IndexByte(cell, '.') >= 0 {
-			f.thousands[string(column)] = true
-		}
-	case bytes.IndexByte(cell, ',') >= 0:
-		if !f.hasComma {
-			f.settings.Findings.AddDecimals(mapping.Decimals{HasComma: true})
-		}
-		f.hasComma = true
-	case isAddress(cell):
-		if !f.hasAddress {
-			f.settings.Warn(fmt.Sprintf("a cell of the column %q can be an IP address or a number; such cells stay as they are", column))
-		}
-		f.hasAddress = true
-		return false
-	}
-	return true
-}
-
-// hasDecimalPoints reports whether the rows so far speak against taking a point for a separator of thousands. Beside
-// decimal commas, 2.5 in another column is rather a version or a section.
-func (f *decimalCommas) hasDecimalPoints() bool {
-	for column := range f.points {
-		if f.thousands[column] || !f.hasComma && len(f.thousands) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// isAddress reports whether a cell has four groups of digits of at most 255, as an IPv4 address has.
-func isAddress(cell []byte) bool {
-	groups := bytes.Split(bytes.Trim(cell, `"`), []byte("."))
-	return len(groups) == 4 && !slices.ContainsFunc(groups, func(group []byte) bool {
-		_, err := strconv.ParseUint(string(group), 10, 8)
-		return err != nil
-	})
-}
-
 // cellsOf returns the members of a value, or none if it is no object.
 func cellsOf(scanner *jsonscan.Scanner, row []byte) []jsonscan.Member {
 	if _, err := scanner.Value(row); err != nil {
@@ -155,21 +48,16 @@ func cellsOf(scanner *jsonscan.Scanner, row []byte) []jsonscan.Member {
 }
 
 // mayBeNumber spares most cells the regular expressions.
-func mayBeNumber(cell []byte) bool {
-	return len(bytes.Trim(cell, `"+-.,0123456789`)) == 0 && bytes.ContainsAny(cell, ".,")
-}
-
-func appendWithPoint(dst, number []byte) []byte {
-	for _, c := range number {
-		switch c {
-		case '.', '+':
-		case ',':
-			dst = append(dst, '.')
-		default:
-			dst = append(dst, c)
+func mayBeNumber(cell []byte) (hasMark bool) {
+	for _, c := range cell {
+		switch {
+		case c == '.' || c == ',':
+			hasMark = true
+		case c-'0' > 9 && c != '"' && c != '+' && c != '-':
+			return false
 		}
 	}
-	return dst
+	return hasMark
 }
 
 // doubtfulPoints is a layer over the rows of a CSV file without Settings.DecimalMark. Once this file or an earlier
@@ -188,7 +76,7 @@ type doubtfulPoints struct {
 	declared int              // how many of the doubtful columns types has as text
 	types    *declared.Type   // nil until a column is declared
 
-	searchesAll atomic.Bool // mayHave or known.HasComma, for the inspector
+	searchesAll atomic.Bool // mayHave or known.HasComma, for the steps
 }
 
 // sampledRows is how many rows are searched of a file whose delimiter is a comma. Such files seldom have decimal commas.
@@ -249,20 +137,42 @@ func hasDoubtfulPoint(cell []byte) bool {
 	return len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings().Match(cell)
 }
 
-// inspector returns what searches the cells of a batch, if Next would search any of its rows. It may run on any goroutine.
-func (f *doubtfulPoints) inspector() func(*mapping.Batch) {
-	return func(b *mapping.Batch) {
-		values := b.Rows.Shredded()
-		if values == nil || !f.searchesAll.Load() && b.Lines[0] > 2*sampledRows { // some lines are no rows
-			return
+// step searches the cells of a draft, if Next would search any of its rows.
+func (f *doubtfulPoints) step() mapping.Step {
+	return func(d *mapping.Draft) record.Reason {
+		var found *mapping.Decimals
+		if f.searchesAll.Load() || d.Lines[0] <= 2*sampledRows { // some lines are no rows
+			found = searchColumns(d.Values)
 		}
-		b.Decimals = new(mapping.Decimals)
-		for _, c := range values.Columns {
-			if c.Kind == shred.Text {
-				searchColumn(b.Decimals, c.Path[0], c.Array())
+		d.Require(func() record.Reason {
+			if !f.knows(found) {
+				return record.NewFinding
 			}
-		}
+			return ""
+		})
+		count := len(d.Lines)
+		d.WhenTaken(func() { f.rows += count })
+		return ""
 	}
+}
+
+func (f *doubtfulPoints) describe(b *record.ColumnBatch) { b.Types = cmp.Or(f.types, b.Types) }
+
+// searchColumns returns what some values show. They may be nil.
+func searchColumns(values *shred.Batch) *mapping.Decimals {
+	found := new(mapping.Decimals)
+	for _, c := range textColumns(values) {
+		searchColumn(found, c.Path[0], c.Array())
+	}
+	return found
+}
+
+// textColumns returns the columns with the cells of some rows of CSV, which may be nil.
+func textColumns(values *shred.Batch) []*shred.Column {
+	if values == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(values.Columns), func(c *shred.Column) bool { return c.Kind != shred.Text })
 }
 
 func searchColumn(found *mapping.Decimals, name string, cells *shred.Array) {
@@ -285,13 +195,13 @@ func searchColumn(found *mapping.Decimals, name string, cells *shred.Array) {
 	}
 }
 
-// knows reports whether Next would find nothing new in the rows of a batch.
-func (f *doubtfulPoints) knows(b *mapping.Batch) bool {
+// knows reports whether Next would find nothing new in the rows of a batch. found is nil if they were not searched.
+func (f *doubtfulPoints) knows(found *mapping.Decimals) bool {
 	if !f.mayHave && !f.known.HasComma && f.rows >= sampledRows {
 		return true
 	}
 	isNew := func(name string) bool { return !slices.Contains(f.known.Doubtful, name) }
-	return b.Decimals != nil && (f.known.HasComma || !b.Decimals.HasComma) && !slices.ContainsFunc(b.Decimals.Doubtful, isNew)
+	return found != nil && (f.known.HasComma || !found.HasComma) && !slices.ContainsFunc(found.Doubtful, isNew)
 }
 
 // declare makes text of the doubtful columns in the type of the rows.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -16,6 +17,7 @@ import (
 type dropping struct {
 	format
 	settings *Settings
+	value    mapping.Path // at which the rows have the values
 	dropper  *mapping.Dropper
 	redactor *mapping.Dropper
 	keys     *mapping.KeyChecker
@@ -33,7 +35,7 @@ func newDropping(in format, s *Settings, checksAtEnd bool) *dropping {
 	if !s.HasEvents() {
 		value = s.rules().Value
 	}
-	f := &dropping{format: in, settings: s, checksAtEnd: checksAtEnd, keys: mapping.NewKeyChecker(s.Drop, value)}
+	f := &dropping{format: in, settings: s, value: value, checksAtEnd: checksAtEnd, keys: mapping.NewKeyChecker(s.Drop, value)}
 	f.dropper, f.redactor, f.redact = mapping.NewDropper(s.Drop, value, s.Findings), mapping.NewRedactor(s.Drop), f.redacted
 	f.types.derive = func(row *declared.Type) *declared.Type { return new(f.dropper.Type(*row)) }
 	return f
@@ -79,6 +81,31 @@ func (f *dropping) Next(rec *Record) error {
 	rec.Omissions = slices.DeleteFunc(rec.Omissions, func(o Omission) bool { return len(o.Columns) == 0 })
 	return nil
 }
+
+func (f *dropping) step() mapping.Step {
+	drop := mapping.DropStep(f.settings.Drop, f.value, f.settings.Findings)
+	return func(d *mapping.Draft) record.Reason {
+		if f.keepsRecordKeys() && d.Keys != nil && !f.areKeysApart(d) {
+			return record.DroppedKey
+		}
+		return drop(d)
+	}
+}
+
+// areKeysApart reports whether the keys of some change events are objects without a dropped column, so that Next would check no more.
+func (f *dropping) areKeysApart(d *mapping.Draft) bool {
+	keys := mapping.NewKeyChecker(f.settings.Drop, f.value)
+	for i := range d.Samples {
+		for _, m := range slices.Concat(d.Samples[i].Messages, d.Samples[i].Former) {
+			if !isObject(m.Key) || keys.Member(m.Key) != "" {
+				return false
+			}
+		}
+	}
+	return len(d.Samples) > 0
+}
+
+func (f *dropping) describe(b *record.ColumnBatch) { b.Types = f.types.of(b.Types) }
 
 // checkPlainKey returns an error if the key of a message may be a dropped value. A row must just have passed the dropper.
 //

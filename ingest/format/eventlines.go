@@ -1,13 +1,13 @@
 package format
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -22,33 +22,89 @@ import (
 //
 // Its records have only their Text, which decoding splits into a key and a value.
 type eventLines struct {
-	lines     lines
+	rowErrors
+	lines     *rows.Pipeline[textLine]
 	inComment bool
+
+	// With batches, Next returns errChunkEnd once before each chunk, so that nobody reads ahead into one that may become a batch.
+	pauses, hasPaused bool
 }
 
-func newEventLines(in *bufio.Reader, s *Settings) format {
-	return &eventLines{lines: lines{in: in, max: s.MaxLineBytes}}
+// textLine is a line that is not blank.
+type textLine struct {
+	number int64
+	text   []byte
+	isCut  bool // it has no line end
+	err    error
+}
+
+// textLineDecoder is the rows.Decoder that leaves a line as it is.
+type textLineDecoder struct{}
+
+func (textLineDecoder) Held() int { return 0 }
+func (textLineDecoder) Reset()    {}
+
+func (textLineDecoder) Decode(l *textLine, row *rows.Row, _ *[]byte) {
+	*l = textLine{row.Line, row.Text, row.Unended, row.Err}
+}
+
+func newEventLines(text rows.Text, s *Settings) *eventLines {
+	text.SkipBytes = 0 // only a part of an event is stored
+	valueOf := func(line []byte) []byte {
+		_, value := splitLine(line, s.Unwrapped)
+		if !s.Unwrapped {
+			value = memberOf(value, "after")
+		}
+		if !isObject(value) {
+			return nil
+		}
+		return value
+	}
+	lines := rows.NewPipeline(rows.OpenLines(text, valueOf), chunksAheadOf(text), func() rows.Decoder[textLine] { return textLineDecoder{} })
+	return &eventLines{rowErrors: rowErrors{s: s}, lines: lines, pauses: text.Batching.IsOn()}
 }
 
 func (f *eventLines) Next(rec *Record) error {
-	text, err := f.lines.next()
-	for err == nil && f.isComment(text) {
-		text, err = f.lines.next()
+	line, err := f.next()
+	for err == nil && f.isComment(line.text) {
+		line, err = f.next()
 	}
 	if err != nil {
 		return err
 	}
-	if err := checkLimits(text); err != nil {
-		*rec = Record{Line: f.lines.read, Text: text}
+	*rec = Record{Line: line.number, Text: line.text}
+	if err := checkLimits(line.text); err != nil {
 		return Lines.BadRecord(rec, err)
 	}
-	if f.lines.cut {
-		if err := unmarshal(jsonscan.MaskNumbers(withoutCutNumber(text)), new(jsontext.Value)); errors.Is(err, errCut) {
-			return f.lines.bad(err) // the rest may still come
+	if line.isCut {
+		if err := unmarshal(jsonscan.MaskNumbers(withoutCutNumber(line.text)), new(jsontext.Value)); errors.Is(err, errCut) {
+			return Lines.Bad(rec, cutOff{err}) // the rest may still come
 		}
 	}
-	*rec = Record{Line: f.lines.read, Text: text}
 	return nil
+}
+
+func (f *eventLines) next() (*textLine, error) {
+	if f.pauses && !f.hasPaused && f.lines.IsAtChunk() {
+		f.hasPaused = true
+		return nil, errChunkEnd
+	}
+	f.hasPaused = false
+	line, err := f.lines.Next()
+	if err != nil {
+		return nil, f.ofFile(err)
+	}
+	if line.err != nil {
+		return nil, f.ofFile(line.err)
+	}
+	f.line = line.number
+	if line.number == 1 {
+		line.text = bytes.TrimPrefix(line.text, byteOrderMark)
+	}
+	if len(bytes.TrimLeft(line.text, " \t\r")) == 0 {
+		return f.next()
+	}
+	return line, nil
 }
 
 // withoutCutNumber returns a text without the beginning of NaN or Infinity with which it may end.

@@ -12,9 +12,23 @@ func refineEventTime(m *segments.Message, millis *segments.Millis, micros, nanos
 	if millis == nil {
 		return
 	}
-	if n, ok := natural(nanos); ok && len(nanos) > 0 && n/1e6 == int64(*millis) {
-		m.EventNanos = int32(n % 1e6)
-	} else if n, ok := natural(micros); ok && n/1e3 == int64(*millis) {
-		m.EventNanos = int32(n % 1e3 * 1e3)
+	m.EventNanos = nanosWithin(int64(*millis), naturalOrNone(micros), naturalOrNone(nanos))
+}
+
+// nanosWithin returns the part below a millisecond of the first of two finer times that lies in it, or 0. A negative one is missing.
+func nanosWithin(millis, micros, nanos int64) int32 {
+	switch {
+	case nanos >= 0 && nanos/1e6 == millis:
+		return int32(nanos % 1e6)
+	case micros >= 0 && micros/1e3 == millis:
+		return int32(micros % 1e3 * 1e3)
 	}
+	return 0
+}
+
+func naturalOrNone(v jsontext.Value) int64 {
+	if n, ok := natural(v); ok && len(v) > 0 {
+		return n
+	}
+	return -1
 }

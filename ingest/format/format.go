@@ -64,7 +64,7 @@ var formats = map[string]struct {
 	Kcat:          {Offsets, newKcat},
 	Rpk:           {Offsets, newRpk},
 	KafkaLog:      {Offsets, newKafkaLog},
-	Debezium:      {Lines, newEventLines},
+	Debezium:      {Lines, nil},
 	Arrow:         {Rows, newArrow},
 	CSV:           {Lines, nil},
 	Parquet:       {Rows, nil},
@@ -317,7 +317,7 @@ type Reader struct {
 	in          *source
 	close       func()
 	speller     keyspell.Speller
-	batches     *batches // nil if the input has none
+	batches     batches
 	cheapestSum record.SumKind
 }
 
@@ -331,6 +331,10 @@ func Open(in io.Reader, s Settings) (*Reader, error) {
 		return nil, readError("line 1", err)
 	}
 	s = s.withDefaults()
+	if sectionOf(in) == nil { // rows that have come through a pipe do not wait for a batch to fill
+		s.Batching, r.batches.refusal = rows.Batching{}, record.FromPipe
+	}
+	r.batches.batching = s.Batching
 	pieces, _ := in.(piecewise)
 	switch r.close = stop; {
 	case len(s.DeleteWhen) > 0 && s.Key == "" && !s.hasMessages():
@@ -364,42 +368,41 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		s.Findings = new(mapping.Findings)
 	}
 	if s.isPulsar() && s.Schemas == nil && !s.EmptyDeletes {
-		r.format = newEmptyPayloads(r.format, s)
+		r.addLayer(newEmptyPayloads(r.format, s))
 	}
 	decodes := s.HasEvents() || s.Schemas != nil
 	if decodes {
 		decoded := newDecoding(r.format, in, s)
 		r.onClose(decoded.close)
-		r.format = decoded
+		r.format, r.batches.source = decoded, nil
+		if lines, ok := decoded.ahead.in.(*eventLines); ok && lines.pauses && !s.KeysAsWritten {
+			r.batches.source = &eventBatches{decoding: decoded, lines: lines}
+		}
 	}
 	if (decodes || namesSchemas) && (s.HasEvents() || s.Key == "") { // else the keys of the messages are replaced
-		r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}}
+		r.addLayer(&eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}})
 	}
 	if s.mapsValues() {
 		values := newMapped(r.format, s, &r.speller)
 		r.onClose(values.close)
-		r.format = values
+		r.addLayer(values)
 	}
 	if s.Name == CSV && s.hasPaths() {
 		switch s.DecimalMark {
 		case decimalComma:
-			r.format = newDecimalCommas(r.format, s)
+			r.addLayer(newDecimalCommas(r.format, s))
 		case "":
-			points := &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn, doubt: s.doubtInput}
-			r.format = points
-			if r.batches != nil {
-				r.batches.points = points
-			}
+			r.addLayer(&doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn, doubt: s.doubtInput})
 		}
 	}
 	if len(s.Drop) > 0 {
-		r.format = newDropping(r.format, s, checksDropAtEnd)
+		r.addLayer(newDropping(r.format, s, checksDropAtEnd))
 	}
 	if s.HasEvents() || len(s.DeleteWhen) > 0 || s.mapsValues() {
-		r.format = changeStream{r.format}
+		r.addLayer(changeStream{r.format})
 	}
 	if s.IsFullLoad {
-		r.format = &fullLoad{format: r.format}
+		r.addLayer(&fullLoad{format: r.format})
 	}
 	if fetched, ok := r.format.(fetchedFormat); ok {
 		fetched.bare, fetched.in = s, r.in
@@ -410,12 +413,12 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 // addLastLayers adds the layers that keep nothing from one record to the next.
 func (r *Reader) addLastLayers(s *Settings) {
 	if s.NeedsKeys && s.Key == "" {
-		r.format = needingKeys{r.format}
+		r.addLayer(needingKeys{r.format})
 	}
 	if s.Schemas == nil && s.Unit() == Offsets && !s.HasEvents() { // as events, they are bad records
-		r.format = &framedValues{format: r.format, warn: s.Warn}
+		r.addLayer(&framedValues{format: r.format, warn: s.Warn})
 	}
-	r.format = &interruptible{format: r.format, in: r.in, timing: s.timing()}
+	r.addLayer(&interruptible{format: r.format, in: r.in, timing: s.timing()})
 }
 
 // needingKeys is a format whose messages are lost to a table if they have no key.
@@ -432,6 +435,17 @@ func (n needingKeys) Next(rec *Record) error {
 	return err
 }
 
+func (needingKeys) step() mapping.Step {
+	return func(d *mapping.Draft) record.Reason {
+		if d.Keys == nil {
+			return record.OddKey
+		}
+		return ""
+	}
+}
+
+func (needingKeys) describe(*record.ColumnBatch) {}
+
 // changeStream is a format whose records are changes of rows.
 type changeStream struct{ format }
 
@@ -440,6 +454,9 @@ func (c changeStream) Next(rec *Record) error {
 	rec.IsChange = true
 	return err
 }
+
+func (changeStream) step() mapping.Step             { return nil }
+func (changeStream) describe(b *record.ColumnBatch) { b.IsChange = true }
 
 // interruptible is a format that ends when its input is interrupted. As the outermost layer, it also sets Record.Timing.
 type interruptible struct {
@@ -472,6 +489,9 @@ func (r *interruptible) Next(rec *Record) error {
 	// A decoder may take an interrupted read for damage, or for a file that is cut off.
 	return cmp.Or(r.in.interrupted(), err)
 }
+
+func (*interruptible) step() mapping.Step               { return nil }
+func (r *interruptible) describe(b *record.ColumnBatch) { b.Timing = r.timing }
 
 // Bytes is how much of the input was read, as it comes.
 func (r *Reader) Bytes() int64 { return r.in.bytes.Load() }

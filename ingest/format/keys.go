@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -19,6 +21,8 @@ type eventKeys struct {
 	keys     []byte
 
 	passesOthers bool // see Settings.PassesOtherKeys
+
+	stepped keyspell.Spelling // that the step has
 }
 
 func (f *eventKeys) Next(rec *Record) error {
@@ -56,6 +60,40 @@ func (f *eventKeys) Next(rec *Record) error {
 	}
 	return nil
 }
+
+func (f *eventKeys) hasLearned() bool { return f.stepped.Shape != f.speller.Shape }
+
+// step is for keys that are objects.
+func (f *eventKeys) step() mapping.Step {
+	f.stepped = f.speller.Spelling
+	spelling := f.stepped
+	return func(d *mapping.Draft) record.Reason {
+		switch {
+		case spelling.Shape == "": // the first key decides it
+			return record.FirstRows
+		case !spelling.Respells(d.Keys.Text(0)):
+			return ""
+		}
+		speller := keyspell.Speller{Spelling: spelling}
+		keys := &shred.Array{Type: d.Keys.Type, Length: d.Keys.Length, Offsets: make([]int32, d.Keys.Length+1)}
+		for row := range keys.Length {
+			key, fits := speller.SpellEvent(d.Keys.Text(row))
+			if !fits {
+				return record.NewShape
+			}
+			keys.Data = append(keys.Data, key...)
+			keys.Offsets[row+1] = int32(len(keys.Data))
+		}
+		d.Keys = keys
+		for i := range d.Samples {
+			d.Samples[i].IsRespelled = true
+		}
+		d.WhenTaken(func() { f.speller.HasChanged = f.speller.HasChanged || speller.HasChanged })
+		return ""
+	}
+}
+
+func (*eventKeys) describe(*record.ColumnBatch) {}
 
 // spellOldKeys spells the old keys of rows that lack columns. They must not change the spelling of the topic.
 func (f *eventKeys) spellOldKeys(rec *Record) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -139,6 +140,20 @@ func (f *mapped) message(m *segments.Message, row *declared.Type) (skip, err err
 	f.compareKeys(recordKey, m.Key)
 	return nil, nil
 }
+
+func (f *mapped) hasLearned() bool { return f.values.HasLearned() }
+
+// step is for change events, which have their keys and rows already.
+func (f *mapped) step() mapping.Step {
+	return f.values.Step(func(seen *mapping.ConditionCheck) {
+		f.conditions.Add(seen)
+		if seen.HasMarker() {
+			f.markers.See(&f.rules, &mapping.Result{HasMarker: true}, nil, f.settings.Findings)
+		}
+	})
+}
+
+func (f *mapped) describe(b *record.ColumnBatch) { b.Types = f.types.of(b.Types) }
 
 // isNull reports whether a value stands for no row.
 func (f *mapped) isNull(value []byte) bool {

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"errors"
 	"runtime"
 	"slices"
 
@@ -45,6 +46,9 @@ const (
 	chunkBytes   = 256 << 10
 )
 
+// errChunkEnd is no failure. A format returns it where a batch may begin, and so keeps a readAhead from passing that place.
+var errChunkEnd = errors.New("end of a chunk")
+
 // chunksAhead keeps the cores busy. More than a few would wait for the one that sequences.
 func chunksAhead() int {
 	if cores := runtime.GOMAXPROCS(0); cores > 1 {
@@ -55,6 +59,23 @@ func chunksAhead() int {
 
 // next returns the next record, which is valid until the next call.
 func (a *readAhead) next() (*pending, error) {
+	for {
+		if p, err := a.nextOrPause(); err != errChunkEnd {
+			return p, err
+		}
+	}
+}
+
+// isDrained reports whether all records that were read have been returned.
+func (a *readAhead) isDrained() bool {
+	chunks, _ := a.pool.Pending()
+	if a.current != nil && a.taken == len(a.current.records) {
+		chunks--
+	}
+	return chunks == 0 && (!a.hasLast || a.err == errChunkEnd)
+}
+
+func (a *readAhead) nextOrPause() (*pending, error) {
 	if a.maxChunks == 0 {
 		return a.takeLast()
 	}

@@ -25,7 +25,7 @@ import (
 // hasRows reports whether package rows reads the input.
 func (s Settings) hasRows() bool {
 	name := s.withDefaults().Name
-	return name == NDJSON || name == CSV || name == Parquet || (name == Arrow && (s.hasPaths() || (s.HasEvents() && s.Schemas == nil)))
+	return name == NDJSON || name == Debezium || name == CSV || name == Parquet || (name == Arrow && (s.hasPaths() || (s.HasEvents() && s.Schemas == nil)))
 }
 
 // validateRows reports the wrong settings of rows.
@@ -57,8 +57,7 @@ func (s Settings) delimiter() byte {
 // openRows opens an input of rows, of which in has the bytes without their compression.
 func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
-	// Rows that have come through a pipe do not wait for a batch to fill.
-	if !s.allowsBatches() || whole == nil {
+	if !s.hasPaths() && s.Name != Debezium {
 		s.Batching = rows.Batching{}
 	}
 	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: s.Batching}
@@ -68,6 +67,13 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	var file rows.File
 	var err error
 	switch s.Name {
+	case Debezium:
+		if err := foreign(in, s.Name); err != nil {
+			return nil, err
+		}
+		f := newEventLines(text, s)
+		r.onClose(f.lines.Close)
+		return f, nil
 	case Parquet:
 		file, err = r.openParquet(in, whole, text, s)
 	case Arrow:
@@ -97,23 +103,13 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	case err != nil:
 		return failed{(&rowErrors{s: s}).ofFile(err)}, nil
 	}
-	ahead := 0
-	// Close could not end a read that waits for a pipe, and a small file has one chunk.
-	if !text.MayWait && in.Size() == bufferBytes {
-		ahead = chunksAhead()
-	}
+	ahead := chunksAheadOf(text)
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
-		if text.Batching.IsOn() && f.twins == nil {
-			r.batches = &batches{rows: f, guess: guess, settings: s}
-		}
-		switch {
-		case !s.allowsBatches() || f.twins != nil || !f.rules.TakesRowsAsTheyAre():
-		case s.Name == CSV || s.Name == Parquet || s.Name == Arrow:
-			r.cheapestSum = record.SumOfMembers
-		default:
-			r.cheapestSum = record.SumOfValues
+		r.cheapestSum = s.cheapestSum()
+		if text.Batching.IsOn() {
+			r.batches.source, r.batches.layers = f, []batchLayer{f, guess}
 		}
 		return guess.over(f), nil
 	}
@@ -128,6 +124,14 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	}
 	r.onClose(f.results.Close)
 	return guess.over(f), nil
+}
+
+// chunksAheadOf is chunksAhead for a text. Close could not end a read that waits for a pipe, and a small file has one chunk.
+func chunksAheadOf(text rows.Text) int {
+	if text.MayWait || text.ChunkBytes != bufferBytes {
+		return 0
+	}
+	return chunksAhead()
 }
 
 // skipBytes returns the size above which a row is skipped before it is copied, or 0 if none is. A row that may shrink to its record can
@@ -171,6 +175,15 @@ func (g *guessed) Next(rec *Record) error {
 	}
 	return err
 }
+
+func (g *guessed) step() mapping.Step {
+	return func(d *mapping.Draft) record.Reason {
+		d.WhenTaken(g.flush)
+		return ""
+	}
+}
+
+func (*guessed) describe(*record.ColumnBatch) {}
 
 func (g *guessed) flush() {
 	if g.warning.Load() != nil {

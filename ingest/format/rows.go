@@ -34,7 +34,8 @@ type keyedRows struct {
 	key     keyspell.Key // what all keys have in common
 	hasKeys bool         // one was read
 
-	hasMessages bool // a row has become one
+	hasMessages bool                   // a row has become one
+	batching    *mapping.BatchSettings // nil until then
 
 	message, former [1]segments.Message
 	earlierTime     segments.Null[segments.Millis] // see mapping.Result.EarlierTime
@@ -208,6 +209,35 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	}
 	return r.HasMore, nil
 }
+
+func (f *keyedRows) isAtBatch() bool { return f.results.IsAtChunk() }
+
+func (f *keyedRows) peekBatch(plan *batchPlan) (*mapping.Batch, record.Reason) {
+	switch {
+	case !f.hasMessages: // the first key decides the spelling
+		return nil, record.FirstRows
+	case f.changes.needsRows():
+		return nil, record.BeforeImages
+	case f.batching == nil:
+		f.batching = &mapping.BatchSettings{Batching: plan.Batching, Speller: f.speller, Key: f.key, Sum: plan.sum, Steps: plan.steps}
+		f.batching.SawMarker = func() { f.markers.See(&f.rules, &mapping.Result{HasMarker: true}, f.row, f.s.Findings) }
+	}
+	return f.results.PeekBatch(f.batching)
+}
+
+func (f *keyedRows) takeBatch(b *mapping.Batch) {
+	f.results.TakeBatch()
+	f.line = b.LastLine()
+}
+
+func (f *keyedRows) step() mapping.Step {
+	if f.twins == nil {
+		return nil
+	}
+	return f.twins.step
+}
+
+func (f *keyedRows) describe(b *record.ColumnBatch) { b.Types = f.types }
 
 // withHint returns the error of a row, and what may be the cause.
 func (f *keyedRows) withHint(r *mapping.Result) error {

@@ -1,6 +1,10 @@
 package format
 
-import "github.com/ledgerfold/ledgerfold/segments"
+import (
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
 
 func (s *Settings) timing() Timing {
 	switch {
@@ -32,3 +36,12 @@ func (f *fullLoad) Next(rec *Record) error {
 	rec.HasOtherUnit = false
 	return nil
 }
+
+func (*fullLoad) step() mapping.Step {
+	return func(d *mapping.Draft) record.Reason {
+		d.Headers.Events, d.Headers.EventNanos = nil, nil
+		return ""
+	}
+}
+
+func (*fullLoad) describe(*record.ColumnBatch) {}

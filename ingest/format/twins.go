@@ -4,7 +4,10 @@ import (
 	"bytes"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -51,4 +54,13 @@ func (t *twins) complete(row []byte) []byte {
 	}
 	t.row = append(t.row, '}')
 	return t.row
+}
+
+// step is complete for all rows of a draft. Unlike that, it is safe for concurrent use.
+func (t *twins) step(d *mapping.Draft) record.Reason {
+	own := twins{other: t.other, wanted: make(map[string]bool)}
+	if !d.Edit(func(o *shred.Outline) ([]byte, bool) { return bytes.Clone(own.complete(o.JSON)), true }) {
+		return record.NoColumns
+	}
+	return ""
 }

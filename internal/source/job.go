@@ -9,6 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -30,6 +31,9 @@ type Env struct {
 
 	// Done gets the result of each topic whose input was read to its end, also with rejects.
 	Done func(*Result) error
+
+	// Paths counts the records that are read in batches, and the others. It can be nil.
+	Paths *record.Paths
 
 	// Doubted gets the first doubt of each kind that an import or a dry run finds. If it is nil, Log gets a warning.
 	Doubted func(manifest.Doubt)

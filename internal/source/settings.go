@@ -63,7 +63,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	s = ingest.Settings{
 		Source: t.Source, Writer: t.Env.Writer, Observer: t.NewObserver(), MaxMemory: t.Env.MaxMemory,
 		Doubts: &t.Doubts, Order: &t.order, Omit: t.Env.Omit, ResyncOf: t.Env.ResyncOf, IsSplit: t.order.IsDeferred,
-		ExpectedBytes: max(t.Env.BacklogBytes, t.expectedBytes),
+		Paths: t.Env.Paths, ExpectedBytes: max(t.Env.BacklogBytes, t.expectedBytes),
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			next, err := t.Saved.Remember(ctx, after, choice, spelling)
 			if err == nil {

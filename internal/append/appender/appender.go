@@ -59,6 +59,7 @@ type input struct {
 	isAtEnd   bool  // all its records were taken
 	line      int64 // the highest Record.Line that was read
 	rejects   *Rejects
+	paths     record.PathCounter
 	result    Result
 }
 
@@ -113,6 +114,8 @@ func (a *Appender) setInput(in Reader, o Options) {
 		Reader: in, Options: o, rejects: NewRejects(a.topic.Name(), a.now, o.Reject, o.MaxRejects),
 		result: Result{First: segments.None, Last: segments.None, Version: a.base.Version},
 	}
+	a.input.paths.Paths = o.Paths
+	a.input.paths.Because(RunRefusal(a.settings, &o))
 }
 
 func (a *Appender) result() Result {
@@ -167,6 +170,7 @@ func (a *Appender) read(ctx context.Context) error {
 
 func (a *Appender) reportProgress() {
 	in := a.input
+	in.paths.Flush()
 	messages := in.result.Messages + a.segment.messages
 	if a.upload != nil {
 		messages += a.upload.segment.messages
@@ -214,6 +218,7 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		}
 	}
 	if err == nil {
+		in.paths.AddOne()
 		in.line = max(in.line, rec.Line)
 	}
 	return err

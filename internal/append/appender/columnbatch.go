@@ -16,19 +16,26 @@ import (
 type BatchReader interface {
 	Reader
 
-	// PeekBatch returns the next records, or nil. It returns nil unless Admit would accept each of them, and Lookup would say the
-	// same of all: that the topic has them, or nothing. It can be called again. After it, Next returns the first of these records.
-	PeekBatch() (_ *record.ColumnBatch, isStored bool)
+	// PeekBatch offers the next records, if Admit would accept each of them, and Lookup would say the same of all. It can be called
+	// again. After it, Next returns the first of these records.
+	PeekBatch() Offer
 
 	// TakeBatch is Next and Admit for all records of the batch that PeekBatch has just returned. Its Rows become the caller's.
 	TakeBatch(*record.ColumnBatch)
+}
+
+// Offer is the next records of a BatchReader as one batch, or the reason why there is none.
+type Offer struct {
+	*record.ColumnBatch
+	IsStored bool // the topic has the records
+	Why      record.Reason
 }
 
 // BatchBytes returns how large the column batches of a run may be (segments.Message.Bytes), or 0 if it takes none.
 //
 // A batch goes into a segment whole, so a segment can become larger than its setting by this much.
 func BatchBytes(s manifest.Settings, o *Options) int64 {
-	if s.Layout != segments.LayoutColumns || len(o.Guards) > 0 || o.Omit != nil || o.Skip != nil {
+	if RunRefusal(s, o) != "" {
 		return 0
 	}
 	return min(segmentBytes(s, o.MaxMemory)/8, 6*s.BatchBytes)
@@ -37,52 +44,89 @@ func BatchBytes(s manifest.Settings, o *Options) int64 {
 // BatchBytesOf is BatchBytes for the current input of a run.
 func BatchBytesOf(a *Appender) int64 { return BatchBytes(a.settings, &a.input.Options) }
 
-// nextBatch adds the next records as a batch if that is possible, and reports whether it was.
-func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error) {
-	b, isStored := from.PeekBatch()
-	if b == nil {
-		return false, nil
+// RunRefusal returns why a run admits no batch at all, or "".
+func RunRefusal(s manifest.Settings, o *Options) record.Reason {
+	switch {
+	case s.Layout != segments.LayoutColumns:
+		return record.RowLayout
+	case o.Omit != nil || o.Skip != nil:
+		return record.EachChecked
 	}
-	if !isStored {
-		if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
-			return false, err
-		}
-		// After a conflict, another run may have added some of these records.
-		if b, isStored = from.PeekBatch(); b == nil {
-			return false, nil
-		}
-	}
-
-	from.TakeBatch(b)
-	a.input.result.Records += int64(len(b.Lines))
-	if err := a.passBatch(ctx, b, isStored); err != nil {
-		return false, err
-	}
-	return true, ctx.Err()
+	return ""
 }
 
-// TakeBatch is Appender.Take for the records of a batch that are new, and that need no Cursor.Admit. If it reports true, it has taken over
-// b.Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytesOf.
-func TakeBatch(ctx context.Context, a *Appender, b *record.ColumnBatch) (bool, error) {
-	if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
-		return false, err
+// admit decides whether a batch of new records is added whole, whatever its source. It returns why it is not, or "". It makes room for the
+// first record, which may commit the earlier ones.
+func (a *Appender) admit(ctx context.Context, b *record.ColumnBatch) (record.Reason, error) {
+	if why := RunRefusal(a.settings, &a.input.Options); why != "" {
+		return why, nil
 	}
-	return true, a.passBatch(ctx, b, false)
-}
+	if b.IsBareNull != nil && a.settings.Fold == manifest.FoldAll {
+		return record.EventNulls, nil
+	}
+	for i := range b.Samples {
+		for _, guard := range a.input.Guards {
+			if !guard.Knows(&b.Samples[i]) {
+				return record.NewShape, nil
+			}
+		}
+	}
 
-// makeRoomForBatch is makeRoom for the first record of a batch. It reports false if that needs a decision.
-func (a *Appender) makeRoomForBatch(ctx context.Context, b *record.ColumnBatch) (bool, error) {
 	var rec Record
 	first, _ := b.Rows.Ends()
 	b.Record(0, []segments.Message{*first}, &rec)
 	pair := pair{slices.Clone(a.pair.key), a.pair.isOpen}
 	if err := a.makeRoom(ctx, &rec, &pair); err != nil {
-		return false, err
+		return "", err
 	}
 	if err := a.tail.learn(ctx, a.base, &rec); err != nil {
+		return "", err
+	}
+	switch {
+	case a.isFull():
+		return record.SegmentEnds, nil
+	case a.tail.refuses(&rec) != nil:
+		return record.OddRow, nil
+	}
+	return "", nil
+}
+
+// nextBatch adds the next records as a batch if that is possible, and reports whether it was.
+func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error) {
+	offer := from.PeekBatch()
+	if offer.ColumnBatch != nil && !offer.IsStored {
+		why, err := a.admit(ctx, offer.ColumnBatch)
+		if why != "" || err != nil {
+			a.input.paths.Because(why)
+			return false, err
+		}
+		offer = from.PeekBatch() // after a conflict, another run may have added some of these records
+	}
+	if offer.ColumnBatch == nil {
+		a.input.paths.Because(offer.Why)
+		return false, nil
+	}
+
+	from.TakeBatch(offer.ColumnBatch)
+	a.input.result.Records += int64(len(offer.Lines))
+	if err := a.passBatch(ctx, offer.ColumnBatch, offer.IsStored); err != nil {
 		return false, err
 	}
-	return !a.isFull() && a.tail.refuses(&rec) == nil, nil
+	return true, ctx.Err()
+}
+
+// TakeBatch is Appender.Take for the records of an offer that are new, and that need no Cursor.Admit. If it reports true, it has taken over
+// their Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytesOf.
+func TakeBatch(ctx context.Context, a *Appender, offer Offer) (bool, error) {
+	if offer.ColumnBatch == nil {
+		a.input.paths.Because(offer.Why)
+		return false, nil
+	}
+	if why, err := a.admit(ctx, offer.ColumnBatch); why != "" || err != nil {
+		a.input.paths.Because(why)
+		return false, err
+	}
+	return true, a.passBatch(ctx, offer.ColumnBatch, false)
 }
 
 // passBatch adds the records of a batch, or counts them as duplicates.
@@ -98,6 +142,7 @@ func (a *Appender) passBatch(ctx context.Context, b *record.ColumnBatch, isStore
 	} else if err := a.addBatch(ctx, b); err != nil {
 		return in.Unit.Bad(&rec, err)
 	}
+	in.paths.AddBatch(len(b.Lines))
 	in.line = max(in.line, b.LastLine())
 	a.reportProgress()
 	return nil
@@ -116,18 +161,26 @@ func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
 	}
 
 	rows, isFiltered := len(b.Lines), b.IsChange && a.settings.Fold == manifest.FoldAll
-	if b.Rows.HasEqualHeaders() && !isFiltered {
+	renewsKeys := b.IsChange && len(a.segment.stale) > 0
+	if b.Rows.HasEqualHeaders() && b.Event == record.NoEvent && !isFiltered && !renewsKeys {
 		rows = 1
 	}
 	var rec Record
 	b.Record(0, make([]segments.Message, 1), &rec)
+	message := &rec.Messages[0]
 	for row := range rows {
-		rec.Line = b.Lines[row]
-		b.Rows.Header(row, &rec.Messages[0])
+		rec.Line, rec.Event, message.PublishTime = b.Lines[row], b.EventOf(row), record.Untimed
+		b.Rows.Header(row, message)
+		if message.PublishTime == record.Untimed {
+			message.PublishTime = a.tail.now
+		}
 		if isFiltered { // it removes no row of a batch, but later records depend on which keys these have deleted
 			if err := a.segment.draft.Filter(ctx, &rec); err != nil {
 				return err
 			}
+		}
+		if renewsKeys {
+			a.followStale(&rec)
 		}
 		a.segment.draft.Note(&rec, segments.At(first.Ledger, first.Entry+int64(row)))
 	}
@@ -157,12 +210,13 @@ func (t *tail) assignAll(records int, txn segments.Null[segments.TxnID]) (segmen
 func (s *segment) noteBatch(b *record.ColumnBatch) {
 	s.messages += int64(len(b.Lines))
 	o := origin{rows: 1, event: b.Event, timing: b.Timing, isChange: b.IsChange}
-	if b.LastLine()-b.Lines[0] == int64(len(b.Lines)-1) {
+	if b.IsBareNull == nil && b.LastLine()-b.Lines[0] == int64(len(b.Lines)-1) {
 		o.line, o.repeats = b.Lines[0], uint32(len(b.Lines)-1)
 		s.origins = append(s.origins, o)
 		return
 	}
-	for _, o.line = range b.Lines {
+	for row, line := range b.Lines {
+		o.line, o.event = line, b.EventOf(row)
 		s.origins = appendOrigin(s.origins, &o)
 	}
 }

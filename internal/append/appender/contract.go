@@ -124,6 +124,7 @@ type Options struct {
 	IsOfSource bool
 
 	Events Events
+	Paths  *record.Paths // counts the records of each path; it may be nil
 
 	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.
 	Doubts *doubt.Pending
@@ -143,7 +144,7 @@ type Options struct {
 	// not store them. It may be nil.
 	Closing func(ctx context.Context, r Result) []manifest.Source
 
-	// Guards are asked about each record, in order, before its cursor is.
+	// Guards are asked about each record, in order, before its cursor is. Of a batch they must know the samples.
 	Guards []Guard
 
 	// Reject keeps bad records, and returns when they are durable. If it is nil, the first one ends the run.

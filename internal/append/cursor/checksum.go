@@ -58,7 +58,9 @@ func firstSummer(ctx context.Context, m, resyncOf *manifest.Manifest, name strin
 func (c *checksum) summer() summer { return summer{kind: c.kind, pieces: c.pieces} }
 
 // sumMarks has what stands before the JSON of each kind.
-var sumMarks = [record.SumKinds]string{record.SumOfMembers: manifest.MemberSumMark, record.SumOfValues: manifest.ValueSumMark}
+var sumMarks = [record.SumKinds]string{
+	record.SumOfMembers: manifest.MemberSumMark, record.SumOfValues: manifest.ValueSumMark, record.SumOfTimedMembers: manifest.TimedSumMark,
+}
 
 // checksumOf returns the checksum of a source, or nil.
 func checksumOf(s *manifest.Source) (c *checksum) {

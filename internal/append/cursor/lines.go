@@ -276,11 +276,11 @@ func (c checking) Next(ctx context.Context, rec *appender.Record) error {
 	return c.Stream.Next(ctx, rec)
 }
 
-func (c checking) PeekBatch() (*record.ColumnBatch, bool) {
-	if b, isStored := c.Stream.PeekBatch(); isStored {
-		return b, true
+func (c checking) PeekBatch() appender.Offer {
+	if offer := c.Stream.PeekBatch(); offer.IsStored {
+		return offer
 	}
-	return nil, false
+	return appender.Offer{}
 }
 
 // check reads a stream through the last line that its source has counted, and commits nothing. It returns errChecked if

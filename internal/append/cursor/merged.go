@@ -90,7 +90,8 @@ func (c *Merged) Next(ctx context.Context, rec *appender.Record) error {
 }
 
 // PeekBatch implements appender.BatchReader.
-func (c *Merged) PeekBatch() (b *record.ColumnBatch, isStored bool) {
+func (c *Merged) PeekBatch() appender.Offer {
+	var b *record.ColumnBatch
 	if in, ok := c.In.(batching); ok {
 		b = in.PeekBatch(c.batching)
 	}
@@ -100,7 +101,7 @@ func (c *Merged) PeekBatch() (b *record.ColumnBatch, isStored bool) {
 			b.Lines[i] = c.records + 1 + int64(i)
 		}
 	}
-	return b, false
+	return appender.Offer{ColumnBatch: b}
 }
 
 // TakeBatch implements appender.BatchReader.

@@ -119,24 +119,27 @@ func (s *Stream) Next(ctx context.Context, rec *appender.Record) error {
 }
 
 // PeekBatch implements appender.BatchReader.
-func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
-	takes := s.streamCursor == streamCursor(uncounted{})
+func (s *Stream) PeekBatch() (offer appender.Offer) {
 	var kind record.SumKind
-	if s.lines != nil {
+	switch {
+	case s.decoder == nil:
+		return appender.Offer{Why: record.FirstRows}
+	case s.lines != nil:
+		var takes bool
+		if takes, offer.IsStored = s.lines.takesBatches(); !takes {
+			return appender.Offer{Why: record.ComparedRows}
+		}
 		kind = s.lines.kind
-		takes, isStored = s.lines.takesBatches()
-	}
-	if !takes || s.decoder == nil {
-		return nil, false
-	}
-	if s.lines == nil {
+	case s.streamCursor == streamCursor(uncounted{}):
 		kind = defaultKind(s.run.Version(), s.decoder) // nothing needs the digests, and these cost least
+	default:
+		return appender.Offer{Why: record.NoBatches}
 	}
-	b = s.decoder.PeekBatch(kind)
-	if b == nil || isStored && !s.lines.isBeforeLast(b) {
-		return nil, false
+	offer.ColumnBatch, offer.Why = s.decoder.OfferBatch(kind)
+	if offer.ColumnBatch != nil && offer.IsStored && !s.lines.isBeforeLast(offer.ColumnBatch) {
+		return appender.Offer{Why: record.ComparedRows}
 	}
-	return b, isStored
+	return offer
 }
 
 // TakeBatch implements appender.BatchReader.

@@ -30,8 +30,10 @@ type Parser struct {
 	// Format decides what has several meanings. Times that it does not describe are read as without it.
 	Format string
 
-	layout int // of common, the one that has fitted last
-	zone   *time.Location
+	layout   int // of common, the one that has fitted last
+	zone     *time.Location
+	lastDate [len(time.DateOnly)]byte // of the last usual time
+	midnight int64                    // of that date, in seconds
 }
 
 // Check returns an error if there is no such format.
@@ -99,6 +101,9 @@ func (p *Parser) Parse(text []byte) (Time, error) {
 		if t, err := strftime.Parse(p.Format, string(text)); err == nil {
 			return timeOf(t), nil
 		}
+	}
+	if at, ok := p.parseUsual(text); ok {
+		return Time{At: at}, nil
 	}
 	if isNumber(text) {
 		if hasPattern {

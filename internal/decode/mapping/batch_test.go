@@ -26,7 +26,6 @@ func TestBatchesHaveTheMessagesAndDigestsOfSingleRows(t *testing.T) {
 		"a number":         {options: options{key: "id"}},
 		"a text":           {options: options{key: "name"}},
 		"two columns":      {options: options{key: "name,id"}},
-		"a value":          {options: options{key: "id", value: "name"}},
 		"event times":      {options: options{key: "id", eventTime: "at"}},
 		"deletes":          {options: options{key: "id", deleteWhen: []string{"op=D"}}},
 		"no delete column": {options: options{key: "id", deleteWhen: []string{"operation=D"}}},
@@ -92,8 +91,9 @@ func readMessages(t *testing.T, text string, o reading, sum record.SumKind, take
 	var settings *mapping.BatchSettings // nil until the first row has settled the spelling of keys
 	for {
 		if takesBatches && settings != nil {
-			if b := in.PeekBatch(settings); b != nil {
-				in.TakeBatch(b)
+			if b, _ := in.PeekBatch(settings); b != nil && b.Refusal() == "" {
+				in.TakeBatch()
+				b.Take()
 				lines = append(lines, describeBatch(b)...)
 				b.Release()
 				batches++
@@ -106,8 +106,8 @@ func readMessages(t *testing.T, text string, o reading, sum record.SumKind, take
 		}
 		lines = append(lines, describeRow(r, &speller, key, sum))
 		if settings == nil {
-			settings = &mapping.BatchSettings{Batching: batching, Spelling: speller.Spelling, Key: key, Sum: sum}
-			settings.SkipsJSON = sum == record.SumOfMembers
+			settings = &mapping.BatchSettings{Batching: batching, Speller: &speller, Key: key, Sum: sum}
+			settings.SkipsJSON = sum == record.SumOfMembers || sum == record.SumOfTimedMembers
 		}
 	}
 }

@@ -46,10 +46,45 @@ func (c *Condition) isMetBy(text []byte) bool {
 	return bytes.Equal(plain(text), c.value) != c.IsNotNull
 }
 
+// verdict is what a condition says of a text.
+type verdict uint8
+
+const (
+	isNotMet verdict = iota
+	isMet
+	isMetInOtherCase
+	mayBeNull // so it would not meet the condition, but no option says so
+)
+
+// verdictOn takes the text of the column of one of the conditions.
+func (r *Rules) verdictOn(c *Condition, text []byte) verdict {
+	switch {
+	case len(c.value) == 0 && string(bytes.TrimSpace(text)) == "NaN": // Parquet, Avro and CSV have it as a string
+		text = nil
+	case c.IsNotNull && r.HasCells && looksNull(text):
+		if !slices.Contains(r.NullText, string(text)) { // else the cell has quotes, or it would be null
+			return mayBeNull
+		}
+		text = nil
+	}
+	switch {
+	case c.isMetBy(text):
+		return isMet
+	case !c.IsNotNull && bytes.EqualFold(text, c.value):
+		return isMetInOtherCase
+	}
+	return isNotMet
+}
+
 // usualNulls are the texts that databases, spreadsheets and data frames export in place of null.
 var usualNulls = regexp.MustCompile(`^(?i:null|\(null\)|\\N|nan|nat|none|nil|na|<na>|#?n/a|0000-00-00(?:[ T]00:00:00(?:\.0+)?)?)$`)
 
-func looksNull(cell []byte) bool { return usualNulls.Match(bytes.TrimSpace(cell)) }
+func looksNull(cell []byte) bool {
+	if len(cell) == 0 || ('1' <= cell[0] && cell[0] <= '9') { // as most times of a deletion
+		return false
+	}
+	return usualNulls.Match(bytes.TrimSpace(cell))
+}
 
 var booleans = [][]byte{[]byte("true"), []byte("false")}
 
@@ -87,6 +122,12 @@ func (c *ConditionCheck) See(r *Result) {
 	c.otherCase = cmp.Or(c.otherCase, r.otherCase)
 }
 
+// Add adds what the rows of a batch have shown.
+func (c *ConditionCheck) Add(later *ConditionCheck) {
+	c.hasMarker, c.hasDeletes = c.hasMarker || later.hasMarker, c.hasDeletes || later.hasDeletes
+	c.otherCase = cmp.Or(c.otherCase, later.otherCase)
+}
+
 // Report tells what the rows so far have shown, and forgets it. A column that this input lacks is only a warning, because
 // other inputs may have it; see Markers.
 func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
@@ -98,3 +139,6 @@ func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
 	}
 	*c = ConditionCheck{}
 }
+
+// HasMarker reports whether some row had the column of a condition.
+func (c *ConditionCheck) HasMarker() bool { return c.hasMarker }

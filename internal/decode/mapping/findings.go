@@ -115,6 +115,13 @@ func (f *Findings) HasDropped(names []string) bool {
 	return f.hasAll(names)
 }
 
+// knowsDropped reports whether a row in which some names were found would add nothing.
+func (f *Findings) knowsDropped(names []string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.hasRows && f.hasAll(names)
+}
+
 func (f *Findings) hasAll(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(f.dropped, name) })
 }

@@ -163,21 +163,14 @@ func (m *mapper) deletes(r *Result, row *rows.Object, room *[]byte) (bool, error
 		if err != nil {
 			return false, err
 		}
-		switch {
-		case len(c.value) == 0 && string(bytes.TrimSpace(text)) == "NaN": // Parquet, Avro and CSV have it as a string
-			text = nil
-		case c.IsNotNull && m.HasCells && looksNull(text):
-			if !slices.Contains(m.NullText, string(text)) { // else the cell has quotes, or it would be null
-				doubt = option.Errorf("the column %q of {delete-when} has %q, which may stand for null; if it does, add {null-text %s}", c.Path, text, "'"+string(text)+"'")
-			}
-			text = nil
-		}
-		if c.isMetBy(text) {
+		switch m.verdictOn(c, text) {
+		case isMet:
 			r.isDelete = true
 			return true, nil
-		}
-		if !c.IsNotNull && bytes.EqualFold(text, c.value) {
+		case isMetInOtherCase:
 			r.otherCase = c
+		case mayBeNull:
+			doubt = option.Errorf("the column %q of {delete-when} has %q, which may stand for null; if it does, add {null-text %s}", c.Path, text, "'"+string(text)+"'")
 		}
 	}
 	return false, doubt

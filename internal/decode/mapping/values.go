@@ -6,10 +6,12 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/value/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
 // Values applies rules to the values of messages, one after the other. Each value is a row, as a line of a JSON file is.
@@ -20,6 +22,8 @@ type Values struct {
 	row     rows.Row
 	result  Result
 	room    []byte
+
+	stepped eventtime.Settled // that the last step has
 }
 
 // NewValues returns a Values for some rules.
@@ -44,6 +48,40 @@ func (v *Values) Map(value []byte) *Result {
 	v.times.decide(&v.result)
 	return &v.result
 }
+
+// Step returns what applies the conditions and the event time of the rules to a draft, as Map does to each value. taken gets what the rows
+// have shown, if their batch is taken.
+func (v *Values) Step(taken func(*ConditionCheck)) Step {
+	v.stepped = v.times.numbers.Settled()
+	rules, settled := v.mapper.Rules, v.stepped
+	return func(d *Draft) record.Reason {
+		if rules.EventTime != nil {
+			d.Headers.Events, d.Headers.EventNanos = nil, nil // those of another clock
+		}
+		if d.Values == nil {
+			return ""
+		}
+		table, ruled := NewTable(d.Values, nil), ruling{Columns: d.Headers}
+		if !ruled.findDeletes(rules, table) {
+			return record.OddMarker
+		}
+		if rules.EventTime != nil && !ruled.findTimes(rules, table, settled) {
+			return record.OddTime
+		}
+		d.Headers = ruled.Columns
+		if ruled.conditions.hasDeletes && !d.Edit(func(o *shred.Outline) ([]byte, bool) { return o.JSON, true }) {
+			return record.NoColumns
+		}
+		d.WhenTaken(func() {
+			v.times.last = append(v.times.last[:0], ruled.lastTime...)
+			taken(&ruled.conditions)
+		})
+		return ""
+	}
+}
+
+// HasLearned reports whether Step must be called again, because more is known about the unit of event times.
+func (v *Values) HasLearned() bool { return v.stepped != v.times.numbers.Settled() }
 
 func (v *Values) split(text []byte) (rows.Object, bool) {
 	object, ok := v.scanner.Split(text)

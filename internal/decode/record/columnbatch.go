@@ -19,6 +19,13 @@ type ColumnBatch struct {
 	IsChange bool
 	Event    EventKind
 
+	// IsBareNull marks the rows that are no events, but the nulls between them; see Record.HasBareNull. It may be nil.
+	IsBareNull []bool
+
+	// Samples are whole records of the batch. Each other one has the table, the columns and the form of the key of one of them. It is
+	// nil unless the records are change events or have schemas.
+	Samples []Record
+
 	// For a cursor of lines. When it takes the batch, it keeps Lines and overwrites Digests, so each batch needs new memory for both.
 	Digests    []uint64 // of each row, as a checksum of the SumKind that was asked for has them
 	LastDigest uint64   // of the last row, as a fingerprint has it
@@ -32,5 +39,13 @@ func (b *ColumnBatch) LastLine() int64 { return b.Lines[len(b.Lines)-1] }
 func (b *ColumnBatch) Record(row int, m []segments.Message, rec *Record) {
 	*rec = Record{}
 	rec.Line, rec.Messages = b.Lines[row], m
-	rec.Types, rec.Timing, rec.IsChange, rec.Event = b.Types, b.Timing, b.IsChange, b.Event
+	rec.Types, rec.Timing, rec.IsChange, rec.Event = b.Types, b.Timing, b.IsChange, b.EventOf(row)
+}
+
+// EventOf returns the Record.Event of a row.
+func (b *ColumnBatch) EventOf(row int) EventKind {
+	if b.IsBareNull != nil && b.IsBareNull[row] {
+		return NoEvent
+	}
+	return b.Event
 }

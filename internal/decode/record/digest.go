@@ -47,20 +47,28 @@ func (d *Digester) Digest(rec *Record) uint64 {
 
 // DigestOfRow is Digest for a record with one message that has no publish time.
 func (d *Digester) DigestOfRow(key, value []byte, event segments.Null[segments.Millis]) uint64 {
+	return d.DigestOfMessage(key, value, Untimed, event)
+}
+
+// DigestOfMessage is Digest for a record with one message and without an offset.
+func (d *Digester) DigestOfMessage(key, value []byte, published segments.Millis, event segments.Null[segments.Millis]) uint64 {
 	size := 4*8 + len(key) + len(value)
-	if size > cap(d.parts) || key == nil || value == nil || event.Valid {
+	if size+8 > cap(d.parts) || key == nil || value == nil {
 		d.addNumber(uint64(segments.KindMessage))
-		d.addMessage(key, value, Untimed, event)
+		d.addMessage(key, value, published, event)
 		return d.sum()
 	}
 	// The same parts, without a test for room before each.
-	parts, little, untimed := d.parts[:size], binary.LittleEndian, Untimed
+	parts, little := d.parts[:size], binary.LittleEndian
 	little.PutUint64(parts, uint64(segments.KindMessage))
 	little.PutUint64(parts[8:], uint64(len(key)))
 	rest := parts[16+copy(parts[16:], key):]
 	little.PutUint64(rest, uint64(len(value)))
 	copy(rest[8:], value)
-	little.PutUint64(parts[size-8:], uint64(untimed))
+	little.PutUint64(parts[size-8:], uint64(published))
+	if event.Valid {
+		parts = little.AppendUint64(parts, uint64(event.V))
+	}
 	return xxhash.Sum64(parts)
 }
 
@@ -78,6 +86,9 @@ const (
 	// SumOfValues takes DigestOfValue, which needs no copy of a row. A record that is more than a key and a value has the digest of its
 	// fingerprint.
 	SumOfValues
+
+	// SumOfTimedMembers is SumOfMembers with TimedSeed, so a record can also have an event time.
+	SumOfTimedMembers
 
 	SumKinds // counts them
 )
@@ -102,13 +113,13 @@ func (d *Digester) InSum(kind SumKind, rec *Record, fingerprint uint64) uint64 {
 
 // RowInSum is InSum for the records of DigestOfRow.
 func (d *Digester) RowInSum(kind SumKind, key, value []byte, event segments.Null[segments.Millis], fingerprint uint64) uint64 {
-	if kind == SumOfTexts || event.Valid || value == nil {
+	if kind == SumOfTexts || (event.Valid && kind != SumOfTimedMembers) || value == nil {
 		return fingerprint
 	}
 	if kind == SumOfValues {
 		return DigestOfValue(key, HashOfValue(value))
 	}
-	if digest, ok := d.members.Digest(KeySeed(key), value); ok {
+	if digest, ok := d.members.Digest(TimedSeed(key, event), value); ok {
 		return digest
 	}
 	return fingerprint
@@ -120,6 +131,14 @@ func KeySeed(key []byte) uint64 {
 		return 0
 	}
 	return xxh3.Hash(key)
+}
+
+// TimedSeed is KeySeed for a message that may have an event time.
+func TimedSeed(key []byte, event segments.Null[segments.Millis]) uint64 {
+	if !event.Valid {
+		return KeySeed(key)
+	}
+	return KeySeed(key) + 1 + shred.Scramble(uint64(event.V))
 }
 
 func (d *Digester) addMessage(key, value []byte, published segments.Millis, event segments.Null[segments.Millis]) {

@@ -115,6 +115,24 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 	if c.separators.size == 0 && !c.separators.find(&c.masks, len(text)) {
 		return nil
 	}
+	values, last, hasNulled := c.cellColumns(b, c.NullText)
+	if values == nil {
+		return nil
+	}
+	columns := &Columns{Values: values, Lines: LinesFrom(c.firstLine, values.Rows), LastText: last, MaxValueBytes: math.MaxInt}
+	if hasNulled && !b.SkipsFormer {
+		if columns.Former, _, _ = c.cellColumns(b, nil); columns.Former == nil {
+			columns.Release()
+			return nil
+		}
+	}
+	return columns
+}
+
+// cellColumns returns the values of the rows, or nil, and the text of the last one. Cells with one of some texts are null, and it reports
+// whether there were any.
+func (c *csvChunk) cellColumns(b Batching, nullTexts []string) (_ *shred.Batch, last []byte, hasNulled bool) {
+	text := c.all
 	var t shred.Table
 	members := make([]*shred.Member, len(c.columns))
 	for i, f := range c.types.Fields {
@@ -125,7 +143,6 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 	groupCells := len(members) * max(4096/len(members), 32)
 	c.spans = c.spans[:0]
 	rows, rowStart := 0, int32(0)
-	var last []byte
 	for cells := (bytemask.Splitter{Text: text, Words: c.separators.words}); len(cells.Words) > 0; {
 		c.spans = cells.Append(c.spans, groupCells)
 		group := c.spans[:len(c.spans)/len(members)*len(members)]
@@ -133,26 +150,38 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 			next := row[len(row)-1].To + 1
 			if last = c.trimRow(row); last == nil {
 				t.Release()
-				return nil
+				return nil, nil, false
 			}
 			rows, rowStart = rows+1, next
 		}
+		hasNulled = emptyCells(text, group, nullTexts) || hasNulled
 		if !c.addCells(members, group) {
 			t.Release()
-			return nil
+			return nil, nil, false
 		}
 		c.spans = slices.Delete(c.spans, 0, len(group))
 	}
 	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
 	if int(rowStart) != len(text) || rows != c.masks[lineFeeds].Count() {
 		t.Release()
-		return nil
+		return nil, nil, false
 	}
-	values := t.Finish(b.MaxColumns())
-	if values == nil {
-		return nil
+	return t.Finish(b.MaxColumns()), last, hasNulled
+}
+
+// emptyCells empties the cells that have one of some texts without quotes, and reports whether there were any.
+func emptyCells(text []byte, cells []shred.Span, nullTexts []string) (found bool) {
+	for _, null := range nullTexts {
+		if null == "" || null[0] == '"' { // a cell that begins with a quote has quotes
+			continue
+		}
+		for i, cell := range cells {
+			if int(cell.To-cell.From) == len(null) && text[cell.From] == null[0] && string(text[cell.From:cell.To]) == null {
+				cells[i].To, found = cell.From, true
+			}
+		}
 	}
-	return &Columns{Values: values, FirstLine: c.firstLine, LastText: last, MaxValueBytes: math.MaxInt}
+	return found
 }
 
 // trimRow takes the CR off the last cell of a row, and returns the text of the row. It returns nil if the cells do not end with a
@@ -193,15 +222,9 @@ func (c *csvChunk) trimRow(cells []shred.Span) []byte {
 
 func isTotalLetter(b byte) bool { return b|0x20 == 't' || b|0x20 == 'g' }
 
-// addCells adds the cells of some rows to their columns. It reports false if text follows a closing quote, or if a cell is one of NullText.
+// addCells adds the cells of some rows to their columns. It reports false if text follows a closing quote.
 func (c *csvChunk) addCells(members []*shred.Member, cells []shred.Span) bool {
 	text := c.all
-	for _, null := range c.NullText {
-		isNull := func(s shred.Span) bool { return string(text[s.From:s.To]) == null }
-		if null != "" && slices.ContainsFunc(cells, isNull) {
-			return false
-		}
-	}
 	for i := range cells {
 		switch cell := &cells[i]; {
 		case cell.From == cell.To:

@@ -34,6 +34,14 @@ func OpenJSON(t Text, textOnly bool) File {
 	}
 }
 
+// OpenLines reads lines whatever they have, and leaves out the blank ones. Rows have only their Text, and Unended. Its chunks have columns
+// if all their lines are objects. valueOf returns the part of a line that will be stored, which may be nil; it only decides the size of chunks.
+func OpenLines(t Text, valueOf func(line []byte) []byte) File {
+	b := newBuffer(t)
+	b.sets = []bytemask.Set{lineFeeds: bytemask.Of('\n')}
+	return &jsonLines{buffer: b, valueOf: valueOf}
+}
+
 // hasLines reports whether a text that begins with head has an object a line, and whether more of it can change the answer. A
 // wrong first line counts as a line, so that the others can be read without it.
 func hasLines(head []byte) (isLines, isSure bool) {
@@ -73,6 +81,7 @@ func trimSpace(text []byte) []byte {
 type jsonLines struct {
 	buffer
 	textOnly bool
+	valueOf  func(line []byte) []byte // only of OpenLines
 }
 
 func (f *jsonLines) Types() *declared.Type { return nil }
@@ -83,9 +92,14 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 		case n > 0:
 			c := Reuse[lineChunk](done)
 			c.maxBytes, c.textOnly, c.scanner.OnlyNumbers = f.MaxBytes, f.textOnly, true
+			c.isUnchecked = f.valueOf != nil
 			f.mark(n)
 			lines := f.masks[lineFeeds].Count()
-			f.resizeForJSON(n, lines)
+			if c.isUnchecked {
+				f.resizeForValues(n, lines)
+			} else {
+				f.resizeForJSON(n, lines)
+			}
 			f.take(&c.piece, n, lines)
 			return c, nil
 		case f.isFull():
@@ -101,6 +115,29 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 	}
 }
 
+// resizeForValues is resize for lines of which only a part is stored.
+func (f *jsonLines) resizeForValues(n, lines int) {
+	const sampled = 8
+	if !f.Batching.IsOn() {
+		return
+	}
+	values, valueBytes, members := 0, 0, 0
+	for line := range bytes.Lines(f.rest[:min(n, 64<<10)]) {
+		if value := f.valueOf(line); value != nil {
+			values, valueBytes, members = values+1, valueBytes+len(value), members+bytes.Count(value, []byte(`":`))
+		}
+		if values == sampled {
+			break
+		}
+	}
+	if values == 0 {
+		f.resizeForJSON(n, lines)
+		return
+	}
+	lineBytes := n/max(lines, 1) + 1
+	f.ChunkBytes = min(lineBytes*f.Batching.Rows(valueBytes/values, members/values), int(f.Batching.MostBytes))
+}
+
 func wholeLines(text []byte) int {
 	if !bytes.Contains(text, newline) { // which is the faster search
 		return 0
@@ -110,9 +147,10 @@ func wholeLines(text []byte) int {
 
 type lineChunk struct {
 	piece
-	maxBytes int
-	textOnly bool
-	scanner  jsonscan.Lenient
+	maxBytes    int
+	textOnly    bool
+	isUnchecked bool // see OpenLines
+	scanner     jsonscan.Lenient
 
 	current []byte // the line
 	isEnded bool
@@ -149,7 +187,7 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 		values.Release()
 		return nil
 	}
-	columns := &Columns{Values: values, FirstLine: c.firstLine, MaxValueBytes: c.maxBytes}
+	columns := &Columns{Values: values, Lines: LinesFrom(c.firstLine, values.Rows), MaxValueBytes: c.maxBytes}
 	if values.HasChecksum() {
 		columns.text, columns.spans, columns.Hashes = text, c.spans, hashes
 	}
@@ -198,7 +236,8 @@ func (c *lineChunk) Next(row *Row, _ *[]byte) bool {
 		row.Err = &Error{Place: row.Place, Err: limits.TooLong(c.maxBytes)}
 		return true
 	}
-	if c.textOnly && c.isEnded {
+	if c.isUnchecked || (c.textOnly && c.isEnded) {
+		row.Unended = !c.isEnded
 		return true
 	}
 	n, err := c.scanner.Value(text)

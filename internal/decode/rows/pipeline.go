@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
+
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
@@ -22,8 +24,8 @@ type Decoder[T any] interface {
 
 // BatchDecoder makes one result of all rows of a chunk. It is safe for concurrent use, and can be compared with ==.
 type BatchDecoder interface {
-	// DecodeBatch returns nil if the rows must be taken one by one. It may leave the chunk at any row.
-	DecodeBatch(Chunk) Batch
+	// DecodeBatch returns nil and the reason if the rows must be taken one by one. It may leave the chunk at any row.
+	DecodeBatch(Chunk) (Batch, input.Reason)
 }
 
 // Batch is the result of a BatchDecoder.
@@ -50,6 +52,9 @@ type Pipeline[T any] struct {
 	current  *part[T]
 	results  []T  // of current, not returned yet
 	isPeeked bool // current is untouched, and results is not set
+
+	// A chunk that is not taken as a batch is decoded twice. So after several in a row, ever more of the next ones are not tried.
+	refused, untried int
 }
 
 const (
@@ -73,10 +78,12 @@ func (p *Pipeline[T]) Next() (*T, error) {
 		switch part := p.current; {
 		case p.isPeeked:
 			p.isPeeked = false
+			p.backOff()
 		case part != nil && !part.isDone:
 			part.fill()
 		default:
 			p.batching.Store(nil)
+			p.untried = max(0, p.untried-1)
 			p.advance()
 		}
 		if p.current == nil {
@@ -90,24 +97,31 @@ func (p *Pipeline[T]) Next() (*T, error) {
 	return result, nil
 }
 
-// PeekBatch returns the next rows as a batch, if they are a whole chunk of which the decoder makes one. Otherwise it returns nil. The
-// batch stays the pipeline's until TakeBatch. Next releases it, and returns the first of its rows. Earlier results become invalid.
-func (p *Pipeline[T]) PeekBatch(d BatchDecoder) Batch {
+func (p *Pipeline[T]) backOff() {
+	const patience, mostUntried = 4, 8
+	p.refused++
+	p.untried = min(max(0, p.refused-patience), mostUntried)
+}
+
+// PeekBatch returns the next rows as a batch, if they are a whole chunk of which the decoder makes one. Otherwise it returns nil, and
+// the reason if it has tried. The batch stays the pipeline's until TakeBatch. Next releases it, and returns the first of its rows.
+// Earlier results become invalid.
+func (p *Pipeline[T]) PeekBatch(d BatchDecoder) (Batch, input.Reason) {
 	if !p.isPeeked {
-		if !p.IsAtChunk() {
-			return nil
+		if !p.IsAtChunk() || p.untried > 0 {
+			return nil, ""
 		}
 		p.batching.Store(&d)
 		p.advance()
 		p.isPeeked = true
 	}
 	if p.current == nil {
-		return nil
+		return nil, ""
 	}
 	if p.current.triedBy != d {
 		p.current.tryBatch(d)
 	}
-	return p.current.batch
+	return p.current.batch, p.current.reason
 }
 
 // IsAtChunk reports whether the next row is the first of its chunk.
@@ -118,6 +132,7 @@ func (p *Pipeline[T]) IsAtChunk() bool {
 // TakeBatch passes over the rows of the batch that PeekBatch has just returned, which becomes the caller's.
 func (p *Pipeline[T]) TakeBatch() {
 	p.current.batch, p.current.isDone, p.isPeeked = nil, true, false
+	p.refused = 0
 }
 
 // advance makes the next chunk the current one. After the last, there is none.
@@ -210,7 +225,8 @@ type part[T any] struct {
 	isDone  bool // the chunk has no more rows
 
 	triedBy BatchDecoder
-	batch   Batch // of the whole chunk; nil if triedBy has made none
+	batch   Batch        // of the whole chunk; nil if triedBy has made none
+	reason  input.Reason // for that
 }
 
 // isLarge reports whether the part holds too much memory to be reused.
@@ -219,7 +235,8 @@ func (b *part[T]) isLarge() bool { return b.bytes >= aheadBytes || cap(b.room) >
 func (b *part[T]) tryBatch(d BatchDecoder) {
 	b.dropBatch()
 	b.chunk.Rewind()
-	b.batch, b.triedBy, b.hasRows = d.DecodeBatch(b.chunk), d, false
+	b.batch, b.reason = d.DecodeBatch(b.chunk)
+	b.triedBy, b.hasRows = d, false
 }
 
 func (b *part[T]) dropBatch() {

@@ -179,6 +179,7 @@ func (f *fill) appendBatch(ctx context.Context, b batch) error {
 	edit := manifest.AppendHistory{
 		Was: f.head, Origin: f.cursor, Segment: b.segment, Ledgers: b.ledgers,
 		Types: types, Reading: f.log.reading, NeedsPoints: len(origin.Points) > 0,
+		HasColumnChecksums: origin.ColumnChecksums == manifest.ColumnChecksumsUsed,
 	}
 	if point, ok := origin.PointThrough(b.through); ok && point.Through == b.through {
 		edit.Point = &point
@@ -227,7 +228,7 @@ func (f *fill) rebuild(ctx context.Context) error {
 	if last.IsNone() {
 		return nil // there is no row to replace
 	}
-	edit, rows := manifest.RebuildHistory{Was: f.head}, f.newRows(nil)
+	edit, rows := manifest.RebuildHistory{Was: f.head, HasColumnChecksums: f.log.version.ColumnChecksums == manifest.ColumnChecksumsUsed}, f.newRows(nil)
 	rows.expiredBefore = f.head.ValuesSince
 	err = rows.convert(ctx, f.cursor, last, func(b batch) error {
 		if b.segment != nil {
@@ -249,27 +250,6 @@ func (f *fill) rebuild(ctx context.Context) error {
 	}
 	f.result.IsRebuilt = true
 	return nil
-}
-
-// put stores the rows of a writer as a segment of the history.
-func (f *fill) put(ctx context.Context, w *segments.Writer, covers segments.Range) (*manifest.Segment, []segments.Ledger, error) {
-	s := &manifest.Segment{Range: covers, RowBytes: w.Bytes()}
-	sealed, err := w.Seal(covers)
-	if err != nil {
-		return nil, nil, err
-	}
-	s.Info = sealed.Info
-	s.Object, s.Index = manifest.SegmentKeys(f.job, manifest.ObjectName("", f.segments), covers.After)
-	f.segments++
-	f.uncommitted = append(f.uncommitted, s.Object, s.Index)
-	if err := f.history.Put(ctx, s.Object, sealed.Data); err != nil {
-		return nil, nil, err
-	}
-	ledgers := slices.Clone(sealed.Ledgers)
-	for i := range ledgers {
-		ledgers[i].Continued = true // the origin may add to any ledger
-	}
-	return s, ledgers, f.history.Put(ctx, s.Index, sealed.Index)
 }
 
 func (f *fill) commit(ctx context.Context, edit manifest.Edit) error {

@@ -12,8 +12,8 @@
 //
 // If the fill has read the key, it either commits before the erasure reaches the history, or it conflicts.
 //
-// history.go switches a history on, fill.go commits, log.go reads the origin, rows.go turns messages into rows, and
-// previous.go finds the last row of a key.
+// history.go switches a history on, fill.go commits, log.go reads the origin, rows.go turns messages into rows, originals.go
+// copies them, and previous.go finds the last row of a key.
 package history
 
 import (

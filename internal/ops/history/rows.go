@@ -3,9 +3,11 @@ package history
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -48,6 +50,30 @@ func (r *rows) last() segments.Position {
 
 // convert stores the rows of the changes after a cursor, and calls done for each batch. The last batch ends at through.
 func (r *rows) convert(ctx context.Context, from manifest.Origin, through segments.Position, done func(batch) error) error {
+	originals, err := r.copyable(ctx, from, through)
+	if err != nil {
+		return err
+	}
+	for _, s := range originals {
+		if s.Range.After != from.Through {
+			if err := r.convertMessages(ctx, from, s.Range.After, done); err != nil {
+				return err
+			}
+		}
+		b, err := r.copyOriginal(ctx, s)
+		if err != nil {
+			return err
+		}
+		b.through, from.Through = s.Range.Through, s.Range.Through
+		if err := done(b); err != nil || from.Through == through {
+			return err
+		}
+	}
+	return r.convertMessages(ctx, from, through, done)
+}
+
+// convertMessages is convert one message at a time.
+func (r *rows) convertMessages(ctx context.Context, from manifest.Origin, through segments.Position, done func(batch) error) error {
 	var chunk []change
 	var bytes int64
 	err := r.log.each(ctx, from, through, func(c change) error {
@@ -111,8 +137,7 @@ func (r *rows) write(ctx context.Context, chunk []change, isTooLarge func(bytes 
 	if err != nil {
 		return b, err
 	}
-	w := segments.NewWriter(r.history.SegmentWriter(r.head.Settings, r.Writer), r.history.Hasher())
-	covers := segments.Range{After: r.last()}
+	w, last := r.newWriter(), segments.None
 	for i, c := range chunk {
 		rule := r.log.ruleAt(c.Position)
 		before, isNeeded := previous[string(c.Key)]
@@ -140,14 +165,43 @@ func (r *rows) write(ctx context.Context, chunk []change, isTooLarge func(bytes 
 		if isTooLarge(w.Bytes()) {
 			return b, errTooLarge
 		}
-		covers.Through = c.entry()
+		last = c.Position
 	}
 	if w.Rows() == 0 {
 		return b, nil
 	}
-	b.segment, b.ledgers, err = r.put(ctx, w, covers)
-	r.written = append(r.written, b.segment)
-	return b, err
+	return r.seal(ctx, w, last)
+}
+
+func (r *rows) newWriter() *segments.Writer {
+	return segments.NewWriter(r.history.SegmentWriter(r.head.Settings, r.Writer), r.history.Hasher())
+}
+
+// seal stores the rows of a writer as the next segment. last is the position of the last one.
+func (r *rows) seal(ctx context.Context, w *segments.Writer, last segments.Position) (batch, error) {
+	s := &manifest.Segment{Range: segments.Range{After: r.last(), Through: last.EntryPosition()}, RowBytes: w.Bytes()}
+	sealed, err := w.Seal(s.Range)
+	if err != nil {
+		return batch{}, err
+	}
+	s.Info = sealed.Info
+	return r.put(ctx, s, sealed.Data, sealed.Index, sealed.Ledgers)
+}
+
+// put stores the objects of the next segment, and gives it their keys.
+func (r *rows) put(ctx context.Context, s *manifest.Segment, data, index objstore.Body, ledgers []segments.Ledger) (batch, error) {
+	s.Object, s.Index = manifest.SegmentKeys(r.job, manifest.ObjectName("", r.segments), s.Range.After)
+	r.segments++
+	r.uncommitted = append(r.uncommitted, s.Object, s.Index)
+	r.written = append(r.written, s)
+	b := batch{segment: s, ledgers: slices.Clone(ledgers)}
+	for i := range b.ledgers {
+		b.ledgers[i].Continued = true // the origin may add to any ledger
+	}
+	if err := r.history.Put(ctx, s.Object, data); err != nil {
+		return b, err
+	}
+	return b, r.history.Put(ctx, s.Index, index)
 }
 
 // rowAfter returns the row that a change adds to the history, or false if it adds none. before is the previous row of its

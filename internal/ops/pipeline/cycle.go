@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
 	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
@@ -141,6 +142,10 @@ type Result struct {
 	Rows      *int64 `json:"rows,omitempty"`             // of the table, if it was opened
 	Collected int64  `json:"collected_bytes,omitempty"`  // by gc
 	Repaired  int    `json:"repaired_objects,omitempty"` // of the table, that were missing or damaged
+
+	// Decoded counts the records that were read in column batches, and those that took the slower path one by one. Its reason is for
+	// people, and may change.
+	Decoded record.PathCounts `json:"decoded,omitzero"`
 
 	// SourcePosition is the LSN of Postgres at which the topic stands after the cycle. It is the same for all topics of the source, and
 	// empty for one that is behind or has failed.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -282,8 +283,10 @@ func (t *turn) ingest(ctx context.Context) error {
 	if t.ingestTime != forever {
 		env.Stop = stop.isOver
 	}
+	env.Paths = new(record.Paths)
 	r, err := t.match.Import(ctx, env, t.topic)
 
+	t.result.Decoded.Add(env.Paths.Counts())
 	t.result.Messages += r.Messages
 	t.result.Rejected += r.Rejected
 	t.result.ScannedRows = max(t.result.ScannedRows, r.ScannedRows)

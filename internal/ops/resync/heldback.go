@@ -46,10 +46,10 @@ func (s *scratch) messages(ctx context.Context) iter.Seq2[segments.Message, erro
 
 // heldBack yields the messages of the scratch topic that the topic has not read, in order.
 func (s *scratch) heldBack(ctx context.Context) iter.Seq2[segments.Message, error] {
+	if !s.sieve.hasHeldBack {
+		return nil
+	}
 	return func(yield func(segments.Message, error) bool) {
-		if !s.sieve.hasHeldBack {
-			return
-		}
 		for m, err := range source.Read(ctx, s.topic, readerlib.Options{View: readerlib.Raw}) {
 			isWanted := untag(&m) && m.Key != nil
 			if (isWanted || err != nil) && !yield(m, err) {

@@ -227,7 +227,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	}
 	valueBytes := chunk.batch.Shredded().Bytes()
 	c.state.isOpen = true
-	isTaken, err := appender.TakeBatch(ctx, c.run, &b)
+	isTaken, err := appender.TakeBatch(ctx, c.run, appender.Offer{ColumnBatch: &b})
 	if err != nil {
 		return err
 	}

@@ -157,6 +157,7 @@ var unpromised = []string{
 	"internal/decode/shred.Batch", "internal/decode/evolution.Schema", "internal/decode/rows.Batching", "internal/limits.Memory",
 	"ingest/format.SumKind", "ingest/format.ColumnBatch", "internal/util/opaque.Value",
 	"internal/preview.Channel", "internal/util/keypages.Handover",
+	"ingest/format.Paths", "internal/headers.Columns", "internal/util/spill.Packed",
 }
 
 var formerWrapper = regexp.MustCompile(regexp.QuoteMeta(top) + `/internal/util/opaque\.Value\[([^]]+)]`)

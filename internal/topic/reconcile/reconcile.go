@@ -9,6 +9,8 @@
 //
 // Nothing is appended before all keys are compared, so a policy can still refuse, as when too many rows would be deleted.
 // What does not fit into memory goes to temporary files.
+//
+// Callers with many rows put them into a Spooled first. That compares digests, and leaves the join only the keys that may differ; see compare.go.
 package reconcile
 
 import (
@@ -62,20 +64,17 @@ func (j *Join) Close() {
 	j.differences.Close()
 }
 
-// Restart forgets all but the wanted messages, so that they can be compared with another version, which has a rule.
-func (j *Join) Restart(rule fold.Rule) {
-	j.stored.Close()
-	j.differences.Close()
-	j.rule, j.stored, j.storedCount, j.differences = rule, NewSide(j.maxMemory), 0, NewSorter(j.maxMemory)
-}
-
 // AddStored adds the next message of the topic, which gets the next number from 1 on. One without a key is ignored.
 func (j *Join) AddStored(m *segments.Message) error {
 	j.storedCount++
 	if m.Key == nil {
 		return nil
 	}
-	return j.stored.Add(IdentityOf(j.hasher.Digest(m.Key)), j.storedCount, m, nil)
+	return j.addStored(m, j.storedCount)
+}
+
+func (j *Join) addStored(m *segments.Message, number uint64) error {
+	return j.stored.Add(IdentityOf(j.hasher.Digest(m.Key)), number, m, nil)
 }
 
 // ReadStored is AddStored for all messages of a view.

@@ -77,6 +77,21 @@ func (s *Spelling) KeepsAll(onlyIntegers bool) bool {
 	return !p.IsLiteral
 }
 
+// KeepsObjects reports whether Spell leaves any key as it is that is an object with some members, in this order. These are strings, or
+// integers where isInteger says so.
+func (s *Spelling) KeepsObjects(names []string, isInteger []bool) bool {
+	if s.Shape != object || len(s.Parts) != len(names) {
+		return s.Shape == mixed
+	}
+	for i, p := range s.Parts {
+		keepsKind := p.IsMixed || (isInteger[i] && p.IsLiteral && p.Zeros <= 0) || (!isInteger[i] && !p.IsLiteral)
+		if p.Name != names[i] || p.Time != "" || p.Case != "" || p.Type != "" || !keepsKind {
+			return false
+		}
+	}
+	return true
+}
+
 func isInteger(text []byte) bool {
 	digits := bytes.TrimPrefix(text, []byte("-"))
 	for _, b := range digits {

@@ -20,6 +20,8 @@ type Batch struct {
 
 	isTable bool
 
+	hasOneShape bool // it is known that all shredded values have the same; see TakeOver
+
 	// Of the values that were shredded. A batch that was not made of just these bytes has their checksum only if it was printed.
 	hasChecksum bool
 	bytes       int // 0 until it is known

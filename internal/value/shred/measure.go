@@ -11,12 +11,34 @@ import (
 func (b *Batch) measure() (size int) {
 	p := newPrinter(b)
 	defer p.release()
+	if size, ok := p.measureWholeColumns(b); ok {
+		return size
+	}
 	for first, rows := range p.runs(b) {
 		for _, piece := range p.shape {
 			size += rows*len(piece.text) + p.leafBytes(piece, first, rows)
 		}
 	}
 	return size
+}
+
+// measureWholeColumns is measure for a batch with one shape, whose columns are null in the rows without a value. Such rows can cut the
+// others into short runs.
+func (p *printer) measureWholeColumns(b *Batch) (size int, ok bool) {
+	if !b.hasOneShape {
+		return 0, false
+	}
+	count := 0
+	for _, rows := range p.runs(b) {
+		count += rows
+	}
+	for _, piece := range p.shape {
+		size += count * len(piece.text)
+		if piece.leaf != leafEnd {
+			size += p.leafBytes(piece, 0, b.Rows) - (b.Rows-count)*len("null")
+		}
+	}
+	return size, true
 }
 
 // leafBytes returns the size of the leaves that a piece has in some rows.

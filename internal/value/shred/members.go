@@ -1,6 +1,8 @@
 package shred
 
 import (
+	"cmp"
+	"iter"
 	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
@@ -156,4 +158,43 @@ func MemberPieces(s *Shapes, all Pieces) []bool {
 		codes = codes[count:]
 	}
 	return begins
+}
+
+// EachShape calls do with the names of the outermost members of each shape that some rows have, at least once. It ends early and reports false
+// if do does, or if a shape is damaged. The list is valid during the call.
+func EachShape(s *Shapes, rows iter.Seq[int], do func(names [][]byte) bool) bool {
+	pieces, last := s.Pieces(), int32(-1)
+	var names [][]byte
+	for row := range rows {
+		if start := s.starts[row]; start < 0 || start == last {
+			continue
+		}
+		last, names = s.starts[row], names[:0]
+		for shape := s.codes[last:]; !pieces[shape[0]].IsEnd; {
+			name := pieces[shape[0]].Name
+			if name == nil {
+				return false
+			}
+			count, _ := pieces.Member(shape)
+			names, shape = append(names, name), shape[count:]
+		}
+		if !do(names) {
+			return false
+		}
+	}
+	return true
+}
+
+// AnyTexts reports whether a function is true for the strings of some column, which it gets all together.
+func AnyTexts(s *Shapes, is func(texts []byte) bool) bool {
+	seen := make(map[*Array]bool)
+	for _, p := range s.pieces {
+		if c := p.column; c != nil && c.Kind == Text && !seen[c] {
+			seen[c] = true
+			if is(cmp.Or(c.Dictionary, c).Data) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -43,17 +43,28 @@ func (b *Batch) Print(do func(row int, value []byte)) {
 	b.setChecksum(p.sum)
 }
 
-// Value returns the JSON of a row whose value was shredded.
-func (b *Batch) Value(row int) []byte {
+// PrintSome is Print for those of some rows that have a value, which are in order. It sets no checksum.
+func (b *Batch) PrintSome(rows []int, do func(row int, value []byte)) {
 	p := newPrinter(b)
 	defer p.release()
-	for first, rows := range p.runs(b) {
-		if row < first+rows {
-			break
+	var end [1]int
+	for first, count := range p.runs(b) {
+		for ; len(rows) > 0 && rows[0] < first+count; rows = rows[1:] {
+			if rows[0] >= first {
+				p.printRows(rows[0], end[:])
+				do(rows[0], p.text)
+			}
+		}
+		if len(rows) == 0 {
+			return
 		}
 	}
-	p.printRows(row, make([]int, 1))
-	return slices.Clone(p.text)
+}
+
+// Value returns the JSON of a row whose value was shredded.
+func (b *Batch) Value(row int) (json []byte) {
+	b.PrintSome([]int{row}, func(_ int, value []byte) { json = slices.Clone(value) })
+	return json
 }
 
 // runs yields the first row and the length of each run of rows with one shape. That is in p.shape meanwhile.

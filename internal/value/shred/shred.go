@@ -19,6 +19,7 @@
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already; tableshapes.go has its objects, and codebook.go its dictionaries
 //	gather.go     makes a batch of some rows of stored ones
+//	outline.go    finds members for all rows of a shape at once; reshape.go adds and removes members and rows
 //	batch.go      the result of all three; print.go and printrun.go write its values
 //	measure.go    the size of these values without writing them; digest.go their digests
 //	vector.go     collects the leaves of a column

@@ -27,7 +27,7 @@ func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
 	if values == nil {
 		return nil
 	}
-	return &rows.Columns{Values: values, FirstLine: c.read + 1, MaxValueBytes: c.maxBytes}
+	return &rows.Columns{Values: values, Lines: rows.LinesFrom(c.read+1, values.Rows), MaxValueBytes: c.maxBytes}
 }
 
 // fitsColumns reports false if a value decides which columns there are, as that of a map or of a column of JSON does.

@@ -35,7 +35,7 @@ func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
 	if values == nil {
 		return nil
 	}
-	return &rows.Columns{Values: values, FirstLine: c.read + 1, MaxValueBytes: c.file.maxBytes}
+	return &rows.Columns{Values: values, Lines: rows.LinesFrom(c.read+1, values.Rows), MaxValueBytes: c.file.maxBytes}
 }
 
 // cells adds runs to a member of a batch. It panics if that is not possible.

@@ -1,0 +1,130 @@
+package record
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Records reach a segment on one of two paths: many at once as a ColumnBatch, or one by one. The second is the definition, and takes
+// whatever the first refuses.
+
+// Reason says why records are read one by one. The zero value says nothing: an earlier one still holds.
+type Reason string
+
+// The reasons, as users see them.
+const (
+	// Of a topic or a job.
+	RowLayout   Reason = "the topic has layout=rows"
+	EachChecked Reason = "the job looks at each message"
+	SegmentEnds Reason = "a segment ends among the rows"
+	NewShape    Reason = "the table, the key or the columns of the events have changed"
+	EventNulls  Reason = "an event table looks up the key of each null"
+
+	// Of an input.
+	NoBatches    Reason = "this kind of input has no batches"
+	FromPipe     Reason = "the input is a pipe"
+	FirstRows    Reason = "the first and last rows of an input are read one by one"
+	FewRows      Reason = "too few rows have come together"
+	ComparedRows Reason = "the rows are compared with those that were imported before"
+	BeforeImages Reason = "the rows of AWS DMS may change their keys, or have deletes that delete-when does not cover"
+
+	// Of some rows.
+	OddRow        Reason = "a row is bad, incomplete or has a warning"
+	NoColumns     Reason = "the values are no objects, or too irregular for columns"
+	LargeRows     Reason = "the rows are too large"
+	OddKey        Reason = "a key is missing, null, a list or an object"
+	OddMarker     Reason = "a column of delete-when needs a closer look"
+	OddTime       Reason = "an event time is bad, or tells something new about its unit"
+	InsideOfList  Reason = "an option names a member inside of a list"
+	NewFinding    Reason = "the rows show something new about decimal marks or dropped columns"
+	DroppedKey    Reason = "a key may be the value of a dropped column"
+	OddEvent      Reason = "an event is no plain change of one whole row"
+	UnsentColumns Reason = "an event lacks columns that the database has not sent"
+	WithSchema    Reason = "the events carry their schemas"
+)
+
+// Paths counts the records of each path. The zero value is ready to use. It is safe for concurrent use, and a nil one counts nothing.
+type Paths struct {
+	mu      sync.Mutex
+	batched int64
+	single  map[Reason]int64
+}
+
+// AddBatch counts the records of a batch.
+func (p *Paths) AddBatch(records int) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.batched += int64(records)
+}
+
+// AddSingle counts records that were read one by one.
+func (p *Paths) AddSingle(records int64, why Reason) {
+	if p == nil || records == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.single == nil {
+		p.single = make(map[Reason]int64)
+	}
+	p.single[why] += records
+}
+
+// PathCounts are the totals of Paths.
+type PathCounts struct {
+	InBatches int64  `json:"in_batches"`
+	OneByOne  int64  `json:"one_by_one"`
+	Reason    string `json:"reason,omitempty"` // of most records that were read one by one
+}
+
+// Counts returns the totals so far.
+func (p *Paths) Counts() PathCounts {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	counts, most := PathCounts{InBatches: p.batched}, int64(0)
+	for _, why := range slices.Sorted(maps.Keys(p.single)) {
+		counts.OneByOne += p.single[why]
+		if p.single[why] > most {
+			counts.Reason, most = string(why), p.single[why]
+		}
+	}
+	return counts
+}
+
+// Add adds the totals of another import.
+func (c *PathCounts) Add(other PathCounts) {
+	if other.OneByOne > c.OneByOne {
+		c.Reason = other.Reason
+	}
+	c.InBatches += other.InBatches
+	c.OneByOne += other.OneByOne
+}
+
+// PathCounter counts the records of one input, on one goroutine. Call Flush at its end.
+type PathCounter struct {
+	*Paths
+	why     Reason
+	pending int64
+}
+
+// Because gives the reason for the next single records, unless it is empty.
+func (r *PathCounter) Because(why Reason) {
+	if why != "" && why != r.why {
+		r.Flush()
+		r.why = why
+	}
+}
+
+// AddOne counts a single record.
+func (r *PathCounter) AddOne() { r.pending++ }
+
+// Flush adds the single records so far to the totals.
+func (r *PathCounter) Flush() {
+	r.AddSingle(r.pending, cmp.Or(r.why, NoBatches))
+	r.pending = 0
+}

@@ -1,0 +1,196 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Under most folds the rows of a history are the messages of its origin as they are, apart from repeated deletes. So a large original needs
+// no conversion row by row. If all its rows stay, its two objects are copied. Otherwise those that stay are copied by columns.
+
+// copyable returns the originals within a range whose rows can be copied, in order. from is the cursor of the history.
+func (r *rows) copyable(ctx context.Context, from manifest.Origin, through segments.Position) ([]*manifest.Segment, error) {
+	m := r.log.version
+	rule := fold.Of(m.Settings)
+	isAsSent := fold.IsPlain(m) || (rule.ByEvent() && !rule.HadOthers(m) && m.RebuiltIn == 0)
+	if !isAsSent || len(m.History.EarlierFolds) > 0 || r.expiredBefore > 0 || r.head.Settings.Layout != segments.LayoutColumns {
+		return nil, nil
+	}
+	after := later(later(from.Through, from.Start), later(from.CompleteAfter, m.RetainedAfter))
+	within := segments.Range{After: after, Through: through}
+	if within.IsEmpty() {
+		return nil, nil
+	}
+	originals, err := manifest.Collect(m.Originals(ctx, within))
+	return slices.DeleteFunc(originals, func(s *manifest.Segment) bool {
+		counts := s.Info.Counts
+		hasTransactions := counts.InTxn+counts.Commits+counts.Aborts > 0
+		// Small ones are better joined, and a large one would not fit into the memory.
+		hasGoodSize := s.RowBytes >= r.maxBytes/16 && s.Info.Bytes <= r.maxBytes
+		return s.Object == "" || s.Range.Clip(within) != s.Range || s.Info.Layout != segments.LayoutColumns || hasTransactions || !hasGoodSize
+	}), r.log.topic.Diagnose(ctx, err)
+}
+
+// copyOriginal stores the rows of an original as one segment.
+func (r *rows) copyOriginal(ctx context.Context, s *manifest.Segment) (b batch, err error) {
+	data, index, err := r.log.readObjects(ctx, s)
+	if err != nil {
+		return b, r.log.topic.Diagnose(ctx, err)
+	}
+	file, err := segments.Open(ctx, r.log.topic.Object(s.Object).String(), data.Source(), index.Source(), s.Info)
+	if err != nil {
+		return b, err
+	}
+	file.UseHasher(r.history.Hasher())
+	kept, err := r.keptRows(ctx, file)
+	if err != nil || kept.IsEmpty() {
+		return b, err
+	}
+
+	blocks := file.Blocks()
+	first, last := blocks[0].First, blocks[len(blocks)-1].Last
+	isWhole := int64(kept.GetCardinality()) == s.Info.Counts.Rows()
+	if !isWhole || first.Ledger != last.Ledger || r.history.Hasher() != r.log.topic.Hasher() {
+		return r.copyRows(ctx, file, kept)
+	}
+	ledger, err := file.OnlyLedger(ctx)
+	if err != nil {
+		return b, err
+	}
+	copied := &manifest.Segment{Range: segments.Range{After: r.last(), Through: last.EntryPosition()}, RowBytes: s.RowBytes, Info: s.Info}
+	return r.put(ctx, copied, data, index, []segments.Ledger{ledger})
+}
+
+// readObjects returns the two objects of an original. It checks the digest of the data. The parts of the index have their own checksums, and
+// a repair can make it again.
+func (l *log) readObjects(ctx context.Context, s *manifest.Segment) (data, index *segments.Buffer, err error) {
+	read := func(key string, size int64) (*segments.Buffer, error) {
+		all, buffer := make([]byte, size), new(segments.Buffer)
+		err := l.topic.Object(key).ReadAt(ctx, all, 0)
+		buffer.WriteWithoutCopy(all)
+		return buffer, err
+	}
+	if data, err = read(s.Object, s.Info.Bytes); err != nil {
+		return nil, nil, err
+	}
+	digest := sha256.New()
+	for _, chunk := range data.Chunks() {
+		digest.Write(chunk)
+	}
+	if sum := hex.EncodeToString(digest.Sum(nil)); sum != s.Info.SHA256 {
+		return nil, nil, &segments.CorruptError{Object: l.topic.Object(s.Object).String(), Batch: -1, Err: fmt.Errorf("its SHA-256 is %s, want %s", sum, s.Info.SHA256)}
+	}
+	index, err = read(s.Index, s.Info.Index.Bytes+s.Info.Index.FilterBytes)
+	return data, index, err
+}
+
+// keptRows returns the rows of an original that become rows of the history.
+func (r *rows) keptRows(ctx context.Context, file *segments.File) (*roaring.Bitmap, error) {
+	counts, kept := file.Info().Counts, roaring.New()
+	kept.AddRange(0, uint64(counts.Rows()))
+	if counts.Tombstones+counts.Keyless == 0 && r.head.ErasedIn == 0 {
+		return kept, nil
+	}
+
+	var blocks []*segments.Rows
+	var deletes []change
+	for rows, err := range file.ScanAll(ctx, segments.Headers) {
+		if err != nil {
+			return nil, err
+		}
+		blocks = append(blocks, rows)
+		for i := range rows.Len() {
+			if rows.Kind(i) == segments.KindTombstone {
+				deletes = append(deletes, change{Message: rows.Message(i)})
+			}
+		}
+	}
+	previous, err := r.previousRows(ctx, deletes, nil, func(int64) bool { return false })
+	if err != nil {
+		return nil, err
+	}
+
+	rule, someValue := fold.Of(r.log.version.Settings), []byte("{}")
+	for _, rows := range blocks {
+		for i := range rows.Len() {
+			before, isNeeded := previous[string(rows.Key(i))]
+			if !isNeeded && rows.Key(i) != nil && r.head.ErasedIn == 0 {
+				continue
+			}
+			m := rows.Message(i)
+			if m.Kind == segments.KindMessage {
+				m.Value = someValue
+			}
+			_, isRow := rowAfter(rule, before, change{Message: m})
+			isErased, err := r.isErased(ctx, r.head, &m)
+			switch {
+			case err != nil:
+				return nil, err
+			case m.Key == nil || !isRow || isErased:
+				kept.Remove(rows.First() + uint32(i))
+			case isNeeded && m.Kind == segments.KindMessage:
+				previous[string(m.Key)] = nil // only a delete matters to the next one
+			case isNeeded:
+				previous[string(m.Key)] = new(m)
+			}
+		}
+	}
+	return kept, nil
+}
+
+// copyRows stores some rows of a file as one segment.
+func (r *rows) copyRows(ctx context.Context, file *segments.File, kept *roaring.Bitmap) (batch, error) {
+	const blocksAtOnce = 4
+	var parts []*roaring.Bitmap
+	for blocks := range slices.Chunk(file.Blocks(), blocksAtOnce) {
+		part, last := roaring.New(), blocks[len(blocks)-1]
+		part.AddRange(uint64(blocks[0].FirstRow), uint64(last.FirstRow)+uint64(last.Rows))
+		part.And(kept)
+		parts = append(parts, part)
+	}
+	type result struct {
+		segments.Picks
+		err error
+	}
+	s := r.head.Settings
+	reader := ahead.Reader[*roaring.Bitmap, *result]{MaxJobs: 2, Do: func(ctx context.Context, rows *roaring.Bitmap) *result {
+		read := new(result)
+		read.Copies = segments.Copies{BatchBytes: s.BatchBytes, MostBytes: 6 * s.BatchBytes}
+		read.err = read.Read(ctx, file, rows)
+		return read
+	}}
+
+	w, last := r.newWriter(), segments.None
+	for read := range reader.Run(ctx, slices.Values(parts)) {
+		err := read.err
+		for _, rows := range read.Batches() {
+			_, end := rows.Ends()
+			last = end.Position
+			err = cmp.Or(err, w.AppendCopy(rows))
+		}
+		if err != nil {
+			return batch{}, err
+		}
+		for _, m := range read.All() {
+			if err := w.Append(&m); err != nil {
+				return batch{}, err
+			}
+			last = m.Position
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return batch{}, err
+	}
+	return r.seal(ctx, w, last)
+}
