@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"sort"
 	"sync"
@@ -181,12 +182,12 @@ func (f *wholeRowFilter) Accepts(block *segments.Rows, rows []int) bool {
 		return false
 	}
 	members := -1
-	haveSameCount := shred.EachShape(shapes, slices.Values(rows), func(names [][]byte) bool {
+	haveSameCount := shred.EachShape(shapes, upTo(block.Len()), func(names [][]byte) bool {
 		isSame := members < 0 || members == len(names)
 		members = len(names)
 		return isSame
 	})
-	if !haveSameCount { // so they are updates, and the names of the donors need not be read
+	if !haveSameCount { // so the block has updates, and the names of the donors need not be read
 		return false
 	}
 	donated, isKnown := f.donated()
@@ -256,10 +257,7 @@ func eachMembers(ctx context.Context, file *segments.File, isWanted []bool, do f
 			return err
 		}
 		shapes := e.Shapes()
-		rows := func(yield func(int) bool) {
-			for row := 0; row < e.Len && yield(row); row++ {
-			}
-		}
+		rows := upTo(e.Len)
 		if shapes == nil || !shred.EachShape(shapes, rows, do) {
 			return errNotShredded
 		}
@@ -271,4 +269,12 @@ func eachMembers(ctx context.Context, file *segments.File, isWanted []bool, do f
 		}
 	}
 	return nil
+}
+
+// upTo yields the numbers from 0 to n-1.
+func upTo(n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := 0; i < n && yield(i); i++ {
+		}
+	}
 }

@@ -65,7 +65,7 @@ func MoveKeys(ctx context.Context, t *manifest.Topic, moves Moves, s Settings) (
 		return Result{}, err
 	}
 	o := s.options(format.Messages, m)
-	o.Skip, o.Reject, o.Guards, o.Omit = nil, nil, nil, nil
+	o.Skip, o.Reject, o.Guards, o.Omit, o.Paths = nil, nil, nil, nil, nil
 	added, err := appender.RunAfter(ctx, t, moves.With, m, o)
 	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
 }

@@ -307,12 +307,10 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
 		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
-	o.Guards, o.IsSplit, o.ExpectedBytes = s.Guards, s.IsSplit, s.ExpectedBytes
+	o.Guards, o.IsSplit, o.ExpectedBytes, o.Paths = s.Guards, s.IsSplit, s.ExpectedBytes, s.Paths
 	o.IsOfSource = unit != format.Messages
 	if unit == format.Messages {
 		o.Skip = s.Skip
-	} else {
-		o.Paths = s.Paths
 	}
 	if s.Omit != nil {
 		o.Omit = func(ctx context.Context, rec *format.Record, message int) (bool, error) {

@@ -7,9 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"runtime"
+	"slices"
 	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // Source reads ranges of one object. It fills p wholly or fails, like
@@ -173,18 +177,38 @@ func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roa
 				yield(nil, err)
 				return
 			}
-			for _, b := range each[0] {
+			decode := func(_ context.Context, b int) (d decoded) {
 				memory.reset()
-				rows, err := f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted, memory)
-				if err != nil {
-					yield(nil, corruptBlock(f.object, b, err))
-					return
+				if d.rows, d.err = f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted, memory); d.err != nil {
+					d.err = corruptBlock(f.object, b, d.err)
 				}
-				if !yield(rows, nil) {
+				return d
+			}
+			for d := range f.decodeEach(ctx, each[0], decode, cols == All && memory == nil) {
+				if !yield(d.rows, d.err) || d.err != nil {
 					return
 				}
 			}
 			each = each[1:]
+		}
+	}
+}
+
+// decoded is the result of decoding a block.
+type decoded struct {
+	rows *Rows
+	err  error
+}
+
+// decodeEach yields some blocks in order. With mayRunAhead, the next ones are decoded meanwhile on other cores.
+func (f *File) decodeEach(ctx context.Context, blocks []int, decode func(context.Context, int) decoded, mayRunAhead bool) iter.Seq[decoded] {
+	const mostJobs, mostBytes = 4, 16 << 20
+	if cores := runtime.GOMAXPROCS(0); mayRunAhead && cores > 1 && len(blocks) > 1 {
+		size := func(b int) int64 { return f.blocks[b].Decoded }
+		return ahead.Reader[int, decoded]{Do: decode, MaxJobs: min(cores, mostJobs), MaxBytes: mostBytes, Size: size}.Run(ctx, slices.Values(blocks))
+	}
+	return func(yield func(decoded) bool) {
+		for i := 0; i < len(blocks) && yield(decode(ctx, blocks[i])); i++ {
 		}
 	}
 }

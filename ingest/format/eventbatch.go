@@ -229,8 +229,12 @@ func (t *eventChunk) keys(table *mapping.Table) *mapping.KeyColumn {
 // rememberLastDelete sets t.remembered; see events.noteDelete. It reports false if that event is unusual.
 func (t *eventChunk) rememberLastDelete() bool {
 	t.remembered = slices.Clone(t.groups)
+	isNoted := func(g *eventGroup) bool { return g.row == nil && !g.isNull && g.message.Change.LSN == 0 }
+	if !slices.ContainsFunc(t.groups, isNoted) {
+		return true
+	}
 	for row, group := range slices.Backward(t.groupOf) {
-		if g := t.groups[group]; g.row == nil && !g.isNull && g.message.Change.LSN == 0 {
+		if g := t.groups[group]; isNoted(g) {
 			last, why := t.sample(row, g.outline)
 			t.remembered = append(t.remembered, last)
 			return why == ""

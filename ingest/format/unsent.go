@@ -87,12 +87,15 @@ type sampledUnsent struct {
 	unsent
 	step   int             // below 1 if a value is too short
 	pieces [1 << 10]uint64 // a bit for the hash of each piece that can be there
+	exact  map[uint64]bool // these pieces
 }
 
 func sampled(u unsent) *sampledUnsent {
 	s := &sampledUnsent{unsent: u, step: len(slices.MinFunc(u, func(a, b []byte) int { return len(a) - len(b) })) - 7}
+	s.exact = make(map[uint64]bool)
 	for _, value := range u {
 		for i := range s.step {
+			s.exact[binary.LittleEndian.Uint64(value[i:])] = true
 			h := hashOfPiece(value[i:])
 			s.pieces[h/64] |= 1 << (h % 64)
 		}
@@ -105,7 +108,7 @@ func hashOfPiece(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * 0x9e3
 // mayBeIn is true if isIn is, and seldom otherwise.
 func (s *sampledUnsent) mayBeIn(text []byte) bool {
 	for i := 0; s.step > 0 && i+8 <= len(text); i += s.step {
-		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 {
+		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 && s.exact[binary.LittleEndian.Uint64(text[i:])] {
 			if s.isWrittenIn(text) {
 				return true
 			}

@@ -24,7 +24,7 @@ type BatchReader interface {
 	TakeBatch(*record.ColumnBatch)
 }
 
-// Offer is the next records of a BatchReader as one batch, or the reason why there is none.
+// Offer is the next records of a BatchReader as one batch, or if that is nil the reason.
 type Offer struct {
 	*record.ColumnBatch
 	IsStored bool // the topic has the records

@@ -101,7 +101,7 @@ func (c *Merged) PeekBatch() appender.Offer {
 			b.Lines[i] = c.records + 1 + int64(i)
 		}
 	}
-	return appender.Offer{ColumnBatch: b}
+	return appender.Offer{ColumnBatch: b, Why: record.NoBatches}
 }
 
 // TakeBatch implements appender.BatchReader.

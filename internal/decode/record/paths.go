@@ -23,10 +23,9 @@ const (
 	EventNulls  Reason = "an event table looks up the key of each null"
 
 	// Of an input.
-	NoBatches    Reason = "this kind of input has no batches"
+	NoBatches    Reason = "these records cannot be read in batches"
 	FromPipe     Reason = "the input is a pipe"
 	FirstRows    Reason = "the first and last rows of an input are read one by one"
-	FewRows      Reason = "too few rows have come together"
 	ComparedRows Reason = "the rows are compared with those that were imported before"
 	BeforeImages Reason = "the rows of AWS DMS may change their keys, or have deletes that delete-when does not cover"
 

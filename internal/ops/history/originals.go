@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -42,17 +42,69 @@ func (r *rows) copyable(ctx context.Context, from manifest.Origin, through segme
 	}), r.log.topic.Diagnose(ctx, err)
 }
 
+// original is one whose objects are in memory.
+type original struct {
+	manifest.Segment
+	data, index *segments.Buffer
+	file        *segments.File
+	err         error
+}
+
+// readOriginals yields some originals in order, and reads the next one meanwhile if the memory allows that.
+func (r *rows) readOriginals(ctx context.Context, list []*manifest.Segment) iter.Seq[*original] {
+	reader := ahead.Reader[*manifest.Segment, *original]{MaxJobs: 2, MaxBytes: r.maxBytes / 2, Size: func(s *manifest.Segment) int64 { return s.Info.Bytes }}
+	reader.Do = func(ctx context.Context, s *manifest.Segment) *original {
+		o := &original{Segment: *s}
+		o.err = o.read(ctx, r.log.topic)
+		if o.err == nil && s.Info.Counts.Tombstones == 0 { // so it will most likely be copied whole
+			o.err = o.addPages(ctx)
+		}
+		return o
+	}
+	return reader.Run(ctx, slices.Values(list))
+}
+
+// read fetches both objects. It checks the digest of the data. The parts of the index have their own checksums.
+func (o *original) read(ctx context.Context, t *manifest.Topic) error {
+	data, index := make([]byte, o.Info.Bytes), make([]byte, o.Info.Index.Bytes+o.Info.Index.FilterBytes)
+	if err := t.Object(o.Object).ReadAt(ctx, data, 0); err != nil {
+		return err
+	}
+	name := t.Object(o.Object).String()
+	if sum := fmt.Sprintf("%x", sha256.Sum256(data)); sum != o.Info.SHA256 {
+		return &segments.CorruptError{Object: name, Batch: -1, Err: fmt.Errorf("its SHA-256 is %s, want %s", sum, o.Info.SHA256)}
+	}
+	err := t.Object(o.Index).ReadAt(ctx, index, 0)
+	if err != nil {
+		return err
+	}
+	o.data, o.index = new(segments.Buffer), new(segments.Buffer)
+	o.data.WriteWithoutCopy(data)
+	o.index.WriteWithoutCopy(index)
+	o.file, err = segments.Open(ctx, name, o.data.Source(), o.index.Source(), o.Info)
+	if err == nil {
+		o.file.UseHasher(t.Hasher())
+	}
+	return err
+}
+
+// addPages replaces a key index that has only a filter. A history keeps its segments, and looks up keys in them.
+func (o *original) addPages(ctx context.Context) (err error) {
+	if !o.Info.Index.HasNoPages {
+		return nil
+	}
+	all := roaring.New()
+	all.AddRange(0, uint64(o.Info.Counts.Rows()))
+	o.index, o.Info.Index, err = o.file.LiveIndex(ctx, all)
+	return err
+}
+
 // copyOriginal stores the rows of an original as one segment.
-func (r *rows) copyOriginal(ctx context.Context, s *manifest.Segment) (b batch, err error) {
-	data, index, err := r.log.readObjects(ctx, s)
-	if err != nil {
-		return b, r.log.topic.Diagnose(ctx, err)
+func (r *rows) copyOriginal(ctx context.Context, s *original) (b batch, err error) {
+	if s.err != nil {
+		return b, r.log.topic.Diagnose(ctx, s.err)
 	}
-	file, err := segments.Open(ctx, r.log.topic.Object(s.Object).String(), data.Source(), index.Source(), s.Info)
-	if err != nil {
-		return b, err
-	}
-	file.UseHasher(r.history.Hasher())
+	file := s.file
 	kept, err := r.keptRows(ctx, file)
 	if err != nil || kept.IsEmpty() {
 		return b, err
@@ -68,31 +120,11 @@ func (r *rows) copyOriginal(ctx context.Context, s *manifest.Segment) (b batch, 
 	if err != nil {
 		return b, err
 	}
+	if err := s.addPages(ctx); err != nil {
+		return b, err
+	}
 	copied := &manifest.Segment{Range: segments.Range{After: r.last(), Through: last.EntryPosition()}, RowBytes: s.RowBytes, Info: s.Info}
-	return r.put(ctx, copied, data, index, []segments.Ledger{ledger})
-}
-
-// readObjects returns the two objects of an original. It checks the digest of the data. The parts of the index have their own checksums, and
-// a repair can make it again.
-func (l *log) readObjects(ctx context.Context, s *manifest.Segment) (data, index *segments.Buffer, err error) {
-	read := func(key string, size int64) (*segments.Buffer, error) {
-		all, buffer := make([]byte, size), new(segments.Buffer)
-		err := l.topic.Object(key).ReadAt(ctx, all, 0)
-		buffer.WriteWithoutCopy(all)
-		return buffer, err
-	}
-	if data, err = read(s.Object, s.Info.Bytes); err != nil {
-		return nil, nil, err
-	}
-	digest := sha256.New()
-	for _, chunk := range data.Chunks() {
-		digest.Write(chunk)
-	}
-	if sum := hex.EncodeToString(digest.Sum(nil)); sum != s.Info.SHA256 {
-		return nil, nil, &segments.CorruptError{Object: l.topic.Object(s.Object).String(), Batch: -1, Err: fmt.Errorf("its SHA-256 is %s, want %s", sum, s.Info.SHA256)}
-	}
-	index, err = read(s.Index, s.Info.Index.Bytes+s.Info.Index.FilterBytes)
-	return data, index, err
+	return r.put(ctx, copied, s.data, s.index, []segments.Ledger{ledger})
 }
 
 // keptRows returns the rows of an original that become rows of the history.

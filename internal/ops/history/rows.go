@@ -54,7 +54,7 @@ func (r *rows) convert(ctx context.Context, from manifest.Origin, through segmen
 	if err != nil {
 		return err
 	}
-	for _, s := range originals {
+	for s := range r.readOriginals(ctx, originals) {
 		if s.Range.After != from.Through {
 			if err := r.convertMessages(ctx, from, s.Range.After, done); err != nil {
 				return err

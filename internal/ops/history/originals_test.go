@@ -1,0 +1,101 @@
+package history_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/ops/history"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/internal/value/partial"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// With layout=rows, nothing is copied by columns or whole, neither by a history nor by a compaction. So it is the oracle for both.
+func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
+	copiedWhole := 0
+	for seed := range uint64(tier.Rounds(t, 30, 150, 1500)) {
+		got, whole := play(t, seed, "layout=columns")
+		want, _ := play(t, seed, "layout=rows")
+		for i := range max(len(got), len(want)) {
+			if i == min(len(got), len(want)) || got[i] != want[i] {
+				t.Fatalf("seed %d: got %q, want %q", seed, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
+			}
+		}
+		copiedWhole += whole
+	}
+	if copiedWhole == 0 {
+		t.Error("no original was copied whole")
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// play runs some cycles. It returns the rows of the topic and of its history after each, and how many originals the history has copied whole.
+func play(t *testing.T, seed uint64, layout string) (seen []string, whole int) {
+	ctx, r := t.Context(), rand.New(rand.NewPCG(seed, 98))
+	fold := []string{"fold=last", "fold=last", "order=event_time", "fold=partial", "fold=partial"}[r.IntN(5)]
+	set := []string{layout, fold, "batch_bytes=2048", fmt.Sprint("segment_bytes=", 32<<10<<r.IntN(4))}
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	origin := must(manifest.Create(ctx, new(mem.Store), manifest.NewTopic{Name: "t", Set: set}, manifest.Env{Now: func() time.Time { return now }}))
+	if err := history.Start(ctx, origin); err != nil {
+		t.Fatal(err)
+	}
+	kept := must(origin.Sibling(ctx, "t"+manifest.HistorySuffix))
+
+	for range 1 + r.IntN(3) {
+		s := ingest.Settings{Format: format.Settings{Key: "id", EventTime: "at", DeleteWhen: []string{"gone=true"}}}
+		must(ingest.Run(ctx, origin, bytes.NewReader(drawRows(r)), s))
+		must(compactor.Run(ctx, origin, compactor.Job{}))
+		must(history.Fill(ctx, origin, history.Options{}))
+		must(compactor.Run(ctx, kept, compactor.Job{}))
+		for _, topic := range []*manifest.Topic{origin, kept} {
+			for m, err := range must(readerlib.Open(ctx, topic, readerlib.Options{})).Messages(ctx) {
+				seen = append(seen, fmt.Sprintf("%s %v %v %s %s %v %v", topic.Name(), m.Position, m.Kind, m.Key, m.Value, m.EventTime, err))
+			}
+		}
+	}
+
+	originals := must(manifest.Collect(must(origin.Latest(ctx)).Originals(ctx, manifest.All)))
+	for _, s := range must(manifest.Collect(must(kept.Latest(ctx)).Originals(ctx, manifest.All))) {
+		if s.Object == "" {
+			continue
+		}
+		if err := must(kept.OpenSegment(ctx, s)).Verify(ctx); err != nil {
+			t.Fatal(err)
+		}
+		must(segments.Reindex(ctx, s.Object, kept.Object(s.Object), s.Info, kept.Hasher())) // it must give the stored index
+		if slices.ContainsFunc(originals, func(o *manifest.Segment) bool { return o.Info.SHA256 == s.Info.SHA256 }) {
+			whole++
+		}
+	}
+	return seen, whole
+}
+
+// drawRows returns lines whose keys come several times. Some files have deletes, or rows that lack a member or have another one.
+func drawRows(r *rand.Rand) (lines []byte) {
+	rarity := func() int { return []int{3, 200, 1 << 30, 1 << 30}[r.IntN(4)] }
+	deleteEach, oddEach, keys := rarity(), rarity(), 50<<r.IntN(6)
+	for range 100 + r.IntN(900) {
+		more := fmt.Sprintf(`,"n":%d`, r.IntN(100))
+		if r.IntN(oddEach) == 0 {
+			more = []string{"", more + `,"extra":null`, `,"n":"` + partial.Unavailable + `"`, `,"m":1`, more + more}[r.IntN(5)]
+		}
+		lines = fmt.Appendf(lines, `{"id":%d,"at":"2025-01-01T00:00:%02dZ","gone":%v%s}`+"\n", r.IntN(keys), r.IntN(60), r.IntN(deleteEach) == 0, more)
+	}
+	return lines
+}
