@@ -67,6 +67,9 @@ func newBatchCase(r *rand.Rand, name string) *batchCase {
 	}
 	if oneIn(5) && name != format.Debezium {
 		f.Constants = []format.Constant{{Name: pickOf(r, "region", "region", "c0"), Value: pickOf(r, "eu", "1,5", `"é`), IsNull: oneIn(4)}}
+		if constant := f.Constants[0]; constant.Name == "region" && !constant.IsNull && f.Key != "" && oneIn(2) {
+			f.Key += ",region"
+		}
 	}
 	if name == format.CSV && oneIn(4) {
 		f.NullText = []string{`\N`}

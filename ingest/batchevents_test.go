@@ -37,7 +37,8 @@ func drawEvents(r *rand.Rand, s *format.Settings, oddEach, count int) (text []by
 			key = fmt.Sprintf(`{"n":%d,"id":%s}`, n, id)
 		}
 		row := func(id string) string {
-			return fmt.Sprintf(`{"id":%s,"n":%d,"at":"2026-01-02T03:%02d:00.25Z","c0":%s,"c1":%s}`, id, n, r.IntN(60), pickOf(r, "null", "null", "null", "1.5"),
+			return fmt.Sprintf(`{"id":%s,"n":%d,"at":"2026-01-02T03:%02d:00.25Z","list":%s,"c0":%s,"c1":%s}`, id, n, r.IntN(60),
+				orOdd(`[{"a":1,"b":2}]`, `[{"a":1,"a":2}]`, `[ {"a": 1} ]`, `["\ud800"]`, "[NaN]"), pickOf(r, "null", "null", "null", "1.5"),
 				orOdd(pickOf(r, `"new"`, `"paid"`), `"__debezium_unavailable_value"`, `"__debezium_unavailable_valu\u0065"`, `{"m":1,"k":[2]}`, "NaN"))
 		}
 		op, snapshot := orOdd(pickOf(r, "c", "u", "u", "u", "d"), "t", "m", "r", "x"), orOdd(`"false"`, "null", "false", `"incremental"`, `"last"`)

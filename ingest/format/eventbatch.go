@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"slices"
 	"sync"
 
@@ -93,6 +94,9 @@ type eventChunk struct {
 func (t *eventChunk) draft(sum record.SumKind) (*mapping.Draft, record.Reason) {
 	d := &mapping.Draft{Values: t.lines.Values, Batch: new(mapping.Batch)}
 	d.Lines = t.lines.Lines
+	if slices.ContainsFunc(d.Values.Columns, hasNameTwice) {
+		return d, record.OddRow
+	}
 	if why := t.findGroups(); why != "" {
 		return d, why
 	}
@@ -122,6 +126,23 @@ func (t *eventChunk) draft(sum record.SumKind) (*mapping.Draft, record.Reason) {
 		d.Samples, d.SampleRows = append(d.Samples, g.record(d.Lines[g.first])), append(d.SampleRows, g.first)
 	}
 	return d, ""
+}
+
+// hasNameTwice reports whether an object inside a column of JSON texts has two members of one name. Rows of files may, and events may not.
+func hasNameTwice(c *shred.Column) bool {
+	if c.Kind != shred.JSON {
+		return false
+	}
+	texts := c.Array()
+	if bytes.IndexByte(texts.Data, '{') < 0 {
+		return false
+	}
+	for row := range texts.Length {
+		if text := texts.Text(row); bytes.IndexByte(text, '{') >= 0 && !jsontext.Value(text).IsValid() {
+			return true
+		}
+	}
+	return false
 }
 
 // findHeaders sets what the messages have beside their keys and values. It reports false if a number is unusual, or if the rows of a snapshot

@@ -145,12 +145,7 @@ func (f *mapped) hasLearned() bool { return f.values.HasLearned() }
 
 // step is for change events, which have their keys and rows already.
 func (f *mapped) step() mapping.Step {
-	return f.values.Step(func(seen *mapping.ConditionCheck) {
-		f.conditions.Add(seen)
-		if seen.HasMarker() {
-			f.markers.See(&f.rules, &mapping.Result{HasMarker: true}, nil, f.settings.Findings)
-		}
-	})
+	return f.values.Step(&f.conditions, func() { f.markers.See(&f.rules, &mapping.Result{HasMarker: true}, nil, f.settings.Findings) })
 }
 
 func (f *mapped) describe(b *record.ColumnBatch) { b.Types = f.types.of(b.Types) }

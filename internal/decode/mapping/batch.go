@@ -128,7 +128,7 @@ func (d *batchDecoder) digest(draft *Draft, columns *rows.Columns, keys *KeyColu
 	if columns.Former != nil {
 		values, each = columns.Former, columns.Former.Print
 		if keys != nil {
-			if keys = NewTable(values, nil).keys(rules.Key); keys == nil {
+			if keys = rules.formerKeys(values); keys == nil {
 				return false
 			}
 		}
@@ -175,4 +175,16 @@ func (d *batchDecoder) digest(draft *Draft, columns *rows.Columns, keys *KeyColu
 		}
 	}
 	return true
+}
+
+// formerKeys returns the keys of rows as they are written, or nil. A constant can be a part of them.
+func (r *Rules) formerKeys(values *shred.Batch) *KeyColumn {
+	table := NewTable(values, nil)
+	if len(r.Constants) > 0 {
+		table = r.withConstants(table)
+	}
+	if table == nil {
+		return nil
+	}
+	return table.keys(r.Key)
 }

@@ -22,7 +22,6 @@ type ruling struct {
 
 // findDeletes is mapper.deletes for the rows that have values. It reports false where that has an error.
 func (r *ruling) findDeletes(rules *Rules, t *Table) bool {
-	r.conditions.hasRows = true
 	var room []byte
 	for i := range rules.DeleteWhen {
 		c := &rules.DeleteWhen[i]

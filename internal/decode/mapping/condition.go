@@ -139,6 +139,3 @@ func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
 	}
 	*c = ConditionCheck{}
 }
-
-// HasMarker reports whether some row had the column of a condition.
-func (c *ConditionCheck) HasMarker() bool { return c.hasMarker }

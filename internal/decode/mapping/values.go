@@ -49,9 +49,9 @@ func (v *Values) Map(value []byte) *Result {
 	return &v.result
 }
 
-// Step returns what applies the conditions and the event time of the rules to a draft, as Map does to each value. taken gets what the rows
-// have shown, if their batch is taken.
-func (v *Values) Step(taken func(*ConditionCheck)) Step {
+// Step returns what applies the conditions and the event time of the rules to a draft, as Map does to each value. If their batch is taken,
+// it adds to conditions what the rows have shown, and calls sawMarker if one has Result.HasMarker.
+func (v *Values) Step(conditions *ConditionCheck, sawMarker func()) Step {
 	v.stepped = v.times.numbers.Settled()
 	rules, settled := v.mapper.Rules, v.stepped
 	return func(d *Draft) record.Reason {
@@ -72,9 +72,18 @@ func (v *Values) Step(taken func(*ConditionCheck)) Step {
 		if ruled.conditions.hasDeletes && !d.Edit(func(o *shred.Outline) ([]byte, bool) { return o.JSON, true }) {
 			return record.NoColumns
 		}
+		d.Require(func() record.Reason {
+			if len(rules.DeleteWhen) > 0 && !conditions.hasRows { // a warning names the columns of the first row
+				return record.FirstRows
+			}
+			return ""
+		})
 		d.WhenTaken(func() {
 			v.times.last = append(v.times.last[:0], ruled.lastTime...)
-			taken(&ruled.conditions)
+			conditions.Add(&ruled.conditions)
+			if ruled.conditions.hasMarker {
+				sawMarker()
+			}
 		})
 		return ""
 	}

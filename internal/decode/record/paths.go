@@ -19,27 +19,27 @@ const (
 	RowLayout   Reason = "the topic has layout=rows"
 	EachChecked Reason = "the job looks at each message"
 	SegmentEnds Reason = "a segment ends among the rows"
-	NewShape    Reason = "the table, the key or the columns of the events have changed"
+	NewShape    Reason = "the first events of a table, a key or a set of columns are checked one by one"
 	EventNulls  Reason = "an event table looks up the key of each null"
 
 	// Of an input.
 	NoBatches    Reason = "these records cannot be read in batches"
 	FromPipe     Reason = "the input is a pipe"
-	FirstRows    Reason = "the first and last rows of an input are read one by one"
-	ComparedRows Reason = "the rows are compared with those that were imported before"
+	FirstRows    Reason = "the first 16 kB of each file are read one by one, and so is an unended last line"
+	ComparedRows Reason = "the lines of a file that has changed are compared with those that were imported before"
 	BeforeImages Reason = "the rows of AWS DMS may change their keys, or have deletes that delete-when does not cover"
 
 	// Of some rows.
 	OddRow        Reason = "a row is bad, incomplete or has a warning"
-	NoColumns     Reason = "the values are no objects, or too irregular for columns"
+	NoColumns     Reason = "the values are no objects, or their members do not fit into the same columns"
 	LargeRows     Reason = "the rows are too large"
-	OddKey        Reason = "a key is missing, null, a list or an object"
+	OddKey        Reason = "a key is missing, null, binary, nested, or a number of more than 18 digits"
 	OddMarker     Reason = "a column of delete-when needs a closer look"
 	OddTime       Reason = "an event time is bad, or tells something new about its unit"
 	InsideOfList  Reason = "an option names a member inside of a list"
 	NewFinding    Reason = "the rows show something new about decimal marks or dropped columns"
 	DroppedKey    Reason = "a key may be the value of a dropped column"
-	OddEvent      Reason = "an event is no plain change of one whole row"
+	OddEvent      Reason = "there is a heartbeat, a TRUNCATE, a change of a key, or the beginning or end of a snapshot"
 	UnsentColumns Reason = "an event lacks columns that the database has not sent"
 	WithSchema    Reason = "the events carry their schemas"
 )

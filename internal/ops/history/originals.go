@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -48,6 +49,9 @@ type original struct {
 	data, index *segments.Buffer
 	file        *segments.File
 	err         error
+
+	hasNewIndex bool
+	indexErr    error // of remakeIndex
 }
 
 // readOriginals yields some originals in order, and reads the next one meanwhile if the memory allows that.
@@ -57,14 +61,14 @@ func (r *rows) readOriginals(ctx context.Context, list []*manifest.Segment) iter
 		o := &original{Segment: *s}
 		o.err = o.read(ctx, r.log.topic)
 		if o.err == nil && s.Info.Counts.Tombstones == 0 { // so it will most likely be copied whole
-			o.err = o.addPages(ctx)
+			o.indexErr = o.remakeIndex(ctx)
 		}
 		return o
 	}
 	return reader.Run(ctx, slices.Values(list))
 }
 
-// read fetches both objects. It checks the digest of the data. The parts of the index have their own checksums.
+// read fetches both objects. It checks the digest of the data.
 func (o *original) read(ctx context.Context, t *manifest.Topic) error {
 	data, index := make([]byte, o.Info.Bytes), make([]byte, o.Info.Index.Bytes+o.Info.Index.FilterBytes)
 	if err := t.Object(o.Object).ReadAt(ctx, data, 0); err != nil {
@@ -88,14 +92,19 @@ func (o *original) read(ctx context.Context, t *manifest.Topic) error {
 	return err
 }
 
-// addPages replaces a key index that has only a filter. A history keeps its segments, and looks up keys in them.
-func (o *original) addPages(ctx context.Context) (err error) {
-	if !o.Info.Index.HasNoPages {
-		return nil
+// remakeIndex gives the original the key index of a history, unless it has that. An original's own may lack the pages, and must not be
+// copied unchecked.
+func (o *original) remakeIndex(ctx context.Context) error {
+	if o.hasNewIndex {
+		return o.indexErr
 	}
+	o.hasNewIndex = true
 	all := roaring.New()
 	all.AddRange(0, uint64(o.Info.Counts.Rows()))
-	o.index, o.Info.Index, err = o.file.LiveIndex(ctx, all)
+	index, info, err := o.file.LiveIndex(ctx, all)
+	if err == nil {
+		o.index, o.Info.Index = index, info
+	}
 	return err
 }
 
@@ -120,7 +129,9 @@ func (r *rows) copyOriginal(ctx context.Context, s *original) (b batch, err erro
 	if err != nil {
 		return b, err
 	}
-	if err := s.addPages(ctx); err != nil {
+	if err := s.remakeIndex(ctx); errors.Is(err, segments.ErrCorrupt) {
+		return r.copyRows(ctx, file, kept) // which needs no keys
+	} else if err != nil {
 		return b, err
 	}
 	copied := &manifest.Segment{Range: segments.Range{After: r.last(), Through: last.EntryPosition()}, RowBytes: s.RowBytes, Info: s.Info}

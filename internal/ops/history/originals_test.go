@@ -2,6 +2,7 @@ package history_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -98,4 +99,32 @@ func drawRows(r *rand.Rand) (lines []byte) {
 		lines = fmt.Appendf(lines, `{"id":%d,"at":"2025-01-01T00:00:%02dZ","gone":%v%s}`+"\n", r.IntN(keys), r.IntN(60), r.IntN(deleteEach) == 0, more)
 	}
 	return lines
+}
+
+func TestAHistoryDoesNotCopyADamagedKeyIndex(t *testing.T) {
+	ctx, store := t.Context(), new(mem.Store)
+	origin := must(manifest.Create(ctx, store, manifest.NewTopic{Name: "t", Set: []string{"segment_bytes=1MiB"}}, manifest.Env{}))
+	var lines []byte
+	for i := range 2500 {
+		lines = fmt.Appendf(lines, `{"id":%d}`+"\n", i)
+	}
+	must(ingest.Run(ctx, origin, bytes.NewReader(lines), ingest.Settings{Format: format.Settings{Key: "id"}}))
+	must(compactor.Run(ctx, origin, compactor.Job{}))
+	s := must(manifest.Collect(must(origin.Latest(ctx)).Originals(ctx, manifest.All)))[0]
+	key := origin.Object(s.Index).String()
+	index := bytes.Clone(must(store.Get(ctx, key, 1<<20)))
+	index[len(index)/2] ^= 1
+	if err := errors.Join(store.Delete(ctx, key), origin.Put(ctx, s.Index, bytes.NewReader(index)), history.Start(ctx, origin)); err != nil {
+		t.Fatal(err)
+	}
+
+	if filled := must(history.Fill(ctx, origin, history.Options{})); filled.Rows != 2500 {
+		t.Errorf("the history has got %d rows, want 2500", filled.Rows)
+	}
+	kept := must(origin.Sibling(ctx, "t"+manifest.HistorySuffix))
+	for _, s := range must(manifest.Collect(must(kept.Latest(ctx)).Originals(ctx, manifest.All))) {
+		if err := must(kept.OpenSegment(ctx, s)).Verify(ctx); err != nil {
+			t.Error(err)
+		}
+	}
 }

@@ -1,9 +1,7 @@
 package reconcile
 
 import (
-	"math/rand/v2"
-
-	"github.com/zeebo/xxh3"
+	"hash/maphash"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
@@ -20,9 +18,9 @@ type digester struct {
 const noDigest = 0
 
 // seed keeps an input from choosing rows with equal digests.
-var seed = rand.Uint64()
+var seed = maphash.MakeSeed()
 
-func hashOfKey(key []byte) uint64 { return xxh3.HashSeed(key, seed) }
+func hashOfKey(key []byte) uint64 { return maphash.Bytes(seed, key) }
 
 // ofRow returns the digest of a message without its properties. key is the hash of its key.
 func (d digester) ofRow(key uint64, m *segments.Message) uint64 {
@@ -33,14 +31,14 @@ func (d digester) ofRow(key uint64, m *segments.Message) uint64 {
 		rank := fold.Rank(m)
 		key = shred.Scramble(key+uint64(rank.Millis)) + uint64(rank.Nanos)
 	}
-	return shred.Scramble(shred.Scramble(key)+xxh3.Hash(m.Value)) | 1
+	return shred.Scramble(shred.Scramble(key)+maphash.Bytes(seed, m.Value)) | 1
 }
 
 // withProperties adds some properties to a digest.
 func withProperties(digest uint64, properties []segments.Property) uint64 {
 	for i := 0; digest != noDigest && i < len(properties); i++ {
 		p := &properties[i]
-		digest = shred.Scramble(shred.Scramble(digest+xxh3.HashString(p.Key))+xxh3.Hash(p.Value)) | 1
+		digest = shred.Scramble(shred.Scramble(digest+maphash.String(seed, p.Key))+maphash.Bytes(seed, p.Value)) | 1
 	}
 	return digest
 }

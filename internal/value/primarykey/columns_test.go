@@ -33,3 +33,10 @@ func TestANewNameBesideAnUnsentColumnIsNoReusedColumn(t *testing.T) {
 		}
 	}
 }
+
+// Such a row would look as if all columns had been dropped, and the next one as if they had come back.
+func TestARowWithNaNHasItsColumns(t *testing.T) {
+	if got := ColumnsOf(nil, []byte(`{"id":1,"score":NaN,"list":[-Infinity]}`)); !slices.Equal(got, []string{"id", "score", "list"}) {
+		t.Errorf("got the columns %q", got)
+	}
+}

@@ -202,7 +202,7 @@ func (s Shape) OfDocuments(row []byte) (Shape, bool) {
 
 // Parser compares keys with shapes. It reuses its memory, and the zero value is ready to use.
 type Parser struct {
-	scanner jsonscan.Scanner
+	scanner jsonscan.Lenient // rows can have the NaN of Python
 	list    []member
 	names   []byte
 }
