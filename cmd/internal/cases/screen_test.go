@@ -254,7 +254,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	sync(false, "topic: t, history: false")
 	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
 	sync(false, "topic: t, history: true")
-	run(true, "t_history is stale", "status", "t_history", "--check", "--now", later)
+	run(true, "has failed: t is stale", "status", "t_history", "--check", "--now", later)
 
 	sync(false, "topic: renamed")
 	run(true, "The sync file no longer has this topic", "status", "t_history", "--check")

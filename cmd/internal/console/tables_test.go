@@ -42,7 +42,7 @@ func TestTablesDoubtsAndWaitingSourcesAreShown(t *testing.T) {
 			click("a.name", "orders"), waitFor(".note", "may differ from its source"), waitFor(".published header", "Updated"),
 			waitFor(".published dd", "/<b>store/tables/orders"), waitFor(".columns td", "<i>"), waitFor(".published code", "delta_scan"),
 			click(".published label", "Polars"), waitFor(".published code", "pl.scan_delta"),
-			click("a.back", "All topics"), click("a.name", "empty"), waitFor(".answers", "The topic is empty."), waitFor(".answers", "nothing to compact"))
+			click("a.back", "All topics"), click("a.name", "empty"), waitFor(".answers", "The topic is empty."))
 		if err != nil {
 			t.Error(err)
 		}

@@ -2,7 +2,7 @@
 // The page of the console. It has four views, which the part of the address after # selects:
 //
 //	#/                        all topics
-//	#/topic/NAME              a topic: five answers, the axis of time, compactions, groups
+//	#/topic/NAME              a topic: four answers, the axis of time, compactions, groups
 //	#/topic/NAME/rows?...     its rows as a grid, or with a key the history of one row
 //	#/topic/NAME/messages?... its messages
 //
