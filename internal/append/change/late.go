@@ -114,12 +114,14 @@ func (n newest) correct(f *fill) {
 	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
 	isLate := f.source == nil || n.isLaterThan(f.source)
 	isProven := n.hasID() && f.source != nil && f.source.hasID()
+	// Only the time of a column can make a later delete lose. So earlier.readLast does not even look for other lost ones.
+	followsLostDelete := f.source == nil && n.hasID() && !f.hasColumnTime
 	switch {
 	case isResent, !isLate:
 	case n.deletes && isProven:
 		f.trust = guessed // the insert between the two is missing
 	case n.deletes:
-	case isProven:
+	case isProven, followsLostDelete:
 		f.choice = choice{source: n.message, trust: certain}
 	case f.source == nil: // the delete that has lost may be a soft one, behind which the column has changed
 		f.source, f.trust, f.isDisputed = n.message, certain, true

@@ -99,6 +99,22 @@ func TestTheNullOfALateDeleteKeepsTheNewerRow(t *testing.T) {
 	w.syncs("4.json", []string{`{"key":{"id":1},"value":null}`}, "")
 }
 
+func TestAnUpdateAfterALateDeleteIsExactInAnyCut(t *testing.T) {
+	event := func(op, after string, at int) string {
+		return fmt.Sprintf(`{"key":{"id":1},"value":{"op":%q,"after":%s,"source":{"connector":"postgresql","ts_ms":%d,"lsn":%d}}}`, op, after, begin+at, at)
+	}
+	lines := []string{
+		event("c", `{"id":1,"n":7}`, 7), event("d", "null", 4), `{"key":{"id":1},"value":null}`, event("u", `{"id":1,"n":"__debezium_unavailable_value"}`, 10),
+	}
+	for cut := 1; cut < len(lines); cut++ {
+		t.Run(fmt.Sprint(cut), func(t *testing.T) {
+			w := newWorld(t, "format: debezium, set: {order: event_time}")
+			w.syncs("1.json", lines[:cut], "1=7")
+			w.syncs("2.json", lines[cut:], "1=7")
+		})
+	}
+}
+
 func TestALostUpdateIsADoubtUntilItsKeyChanges(t *testing.T) {
 	w := newWorld(t, "format: debezium")
 	lost := func(id int) string {
