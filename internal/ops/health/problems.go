@@ -236,8 +236,8 @@ func (j *judge) addDoubts() {
 			p.Action, kinds = Acknowledge, left
 		case slices.Contains(endedByNoJob, d.Kind):
 			p.Remedy, p.Action = d.Remedy, Acknowledge
-		case isRemoved && m.RepairFor(d.Kind) == jobreport.Resync:
-			p.Remedy, p.Action = "a repair needs the source, so put it back into the sync file first. Otherwise check the rows, and accept them", Acknowledge
+		case isRemoved && m.RepairFor(d.Kind) == jobreport.Resync: // the source may come back, and an acknowledgement would then hide wrong rows
+			p.Remedy = WithAcknowledge("a repair needs the source, so put it back into the sync file first", d.Kind, j.commands, m.Name)
 		case d.Remedy != j.fill(justRepair):
 			p.Remedy = WithAcknowledge(d.Remedy, d.Kind, j.commands, m.Name)
 		}
