@@ -179,7 +179,8 @@ func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roa
 			}
 			decode := func(_ context.Context, b int) (d decoded) {
 				memory.reset()
-				if d.rows, d.err = f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted, memory); d.err != nil {
+				d.rows, d.err = f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted, memory)
+				if d.err != nil {
 					d.err = corruptBlock(f.object, b, d.err)
 				}
 				return d

@@ -173,7 +173,8 @@ func (t *eventChunk) findHeaders(d *mapping.Draft) bool {
 		var n [eventNumbers]int64
 		for i, leaf := range &g.numbers {
 			var ok bool
-			if n[i], ok = naturalAt(leaf, row); !ok {
+			n[i], ok = naturalAt(leaf, row)
+			if !ok {
 				return false
 			}
 		}
@@ -222,7 +223,8 @@ func (t *eventChunk) keys(table *mapping.Table) *mapping.KeyColumn {
 		parts := make([]mapping.Cells, len(names))
 		for i := range parts {
 			var ok bool
-			if parts[i], ok = table.FindEach(func(group int) mapping.Path { return pathsOf(t.groups[group])[i] }); !ok {
+			parts[i], ok = table.FindEach(func(group int) mapping.Path { return pathsOf(t.groups[group])[i] })
+			if !ok {
 				return nil
 			}
 		}

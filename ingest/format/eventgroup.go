@@ -202,7 +202,8 @@ func (t *eventChunk) sample(row int, o *shred.Outline) (*eventGroup, record.Reas
 		rowPath = mapping.Path{"after"}
 	}
 	if g.message.Value != nil {
-		if g.row = memberAt(value, rowPath); !isObject(g.row) {
+		g.row = memberAt(value, rowPath)
+		if !isObject(g.row) {
 			return nil, record.NoColumns
 		}
 	}

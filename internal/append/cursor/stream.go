@@ -126,7 +126,8 @@ func (s *Stream) PeekBatch() (offer appender.Offer) {
 		return appender.Offer{Why: record.FirstRows}
 	case s.lines != nil:
 		var takes bool
-		if takes, offer.IsStored = s.lines.takesBatches(); !takes {
+		takes, offer.IsStored = s.lines.takesBatches()
+		if !takes {
 			return appender.Offer{Why: record.ComparedRows}
 		}
 		kind = s.lines.kind

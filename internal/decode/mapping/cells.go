@@ -76,7 +76,8 @@ func (t *Table) FindEach(pathOf func(outline int) Path) (Cells, bool) {
 		if v.json == nil {
 			continue
 		}
-		if cells.Leaves[i] = o.All[i].LeafOf(v.json); cells.Leaves[i] == nil {
+		cells.Leaves[i] = o.All[i].LeafOf(v.json)
+		if cells.Leaves[i] == nil {
 			return cells, false
 		}
 	}

@@ -121,7 +121,8 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 	}
 	columns := &Columns{Values: values, Lines: LinesFrom(c.firstLine, values.Rows), LastText: last, MaxValueBytes: math.MaxInt}
 	if hasNulled && !b.SkipsFormer {
-		if columns.Former, _, _ = c.cellColumns(b, nil); columns.Former == nil {
+		columns.Former, _, _ = c.cellColumns(b, nil)
+		if columns.Former == nil {
 			columns.Release()
 			return nil
 		}

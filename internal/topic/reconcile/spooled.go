@@ -127,7 +127,8 @@ func (s *Spooled) flush() error {
 // keep spools the next group, and empties it.
 func (s *Spooled) keep(g *packedGroup) (err error) {
 	kept := &group{first: s.rows, rows: len(g.keys), number: g.number, isBatch: g.isBatch, hasDeletes: g.hasDeletes}
-	if kept.data, err = s.spool.Add(g.packed); err != nil {
+	kept.data, err = s.spool.Add(g.packed)
+	if err != nil {
 		return err
 	}
 	g.packed = g.packed[:0]
@@ -149,7 +150,7 @@ func (s *Spooled) each(g *group, rows []int, memory *[]byte, do func(row int, m 
 	if g.isBatch {
 		b := segments.UnpackBatch(&packed)
 		defer b.Release()
-		return EachOfBatch(b, rows, func(row int, m *segments.Message) error { return do(row, m, g.number+uint64(row)) })
+		return eachOfBatch(b, rows, func(row int, m *segments.Message) error { return do(row, m, g.number+uint64(row)) })
 	}
 	for row := 0; len(rows) > 0; row++ {
 		number := uint64(packed.TakeInt())
@@ -166,8 +167,8 @@ func (s *Spooled) each(g *group, rows []int, memory *[]byte, do func(row int, m 
 	return nil
 }
 
-// EachOfBatch calls do for the messages of some rows of a batch without whole values, which are in order. The deletes come last.
-func EachOfBatch(b *segments.Batch, rows []int, do func(row int, m *segments.Message) error) (err error) {
+// eachOfBatch calls do for the messages of some rows of a batch without whole values, which are in order. The deletes come last.
+func eachOfBatch(b *segments.Batch, rows []int, do func(row int, m *segments.Message) error) (err error) {
 	m := segments.Message{Position: segments.None, BatchSize: 1}
 	if values := b.Shredded(); values != nil {
 		values.PrintSome(rows, func(row int, value []byte) {

@@ -28,7 +28,8 @@ func (s *Spool) Add(data []byte) (_ Block, err error) {
 		return Block{data: bytes.Clone(data)}, nil
 	}
 	if s.file == nil {
-		if s.file, err = NewFile(); err != nil {
+		s.file, err = NewFile()
+		if err != nil {
 			return Block{}, err
 		}
 	}
