@@ -66,10 +66,8 @@ func (c *cursor) compare(other *cursor) int {
 	if a.time != b.time {
 		return cmp.Compare(a.time, b.time)
 	}
-	if a.record != b.record {
-		if order := slices.Compare(a.record.Order[:], b.record.Order[:]); order != 0 {
-			return order
-		}
+	if first, second := a.order(), b.order(); first != second {
+		return slices.Compare(first[:], second[:])
 	}
 	return cmp.Compare(c.number, other.number)
 }
@@ -87,9 +85,6 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 			}
 		}
 		c.queue, c.memory, c.queueEnd = l.memory.slots, l.memory, c.read
-		if l.hasBare {
-			m.bare.Timing = l.timing
-		}
 		m.keepUnread(c, l.unread)
 		if c.batchBytes <= m.replyBytes { // else the next reply may be more than a cursor can hold
 			m.prefetch(c)
@@ -106,7 +101,7 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 	c.maxBytes = 1 // one batch
 	reply, _, err := c.fetch(ctx, c.read, c.end.Log, uncommitted)
 	if err == nil && len(reply.RecordBatches) >= batchHeaderBytes {
-		c.queue = []queued{{record: new(format.Record), offset: c.read, time: m.timeOf(c, firstTime(reply.RecordBatches)), isOpen: true}}
+		c.queue = []queued{{whole: &unusual{isOpen: true}, offset: c.read, time: m.timeOf(c, firstTime(reply.RecordBatches))}}
 	}
 	return err
 }

@@ -9,35 +9,33 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/decode/plain"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// A load is the next queue of a cursor. Bare records depend on no others, so another goroutine makes their load while the merge passes
+// A load is the next queue of a cursor. Bare records, which are neither decoded nor mapped, depend on no others, so another goroutine makes their load while the merge passes
 // the queue before it. Any others take turns at the one decoder of the import, which has its own goroutines.
 type load struct {
 	memory *queueMemory // whose slots are the queue
 	unread *unread
 	gap    segments.Null[int64] // the first offset that Kafka has cleaned
-	timing format.Timing        // of the bare records, if hasBare
 	err    error
-
-	hasBare bool
 }
 
 // queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
 type queueMemory struct {
 	slots    []queued
-	records  arena.Of[format.Record]
+	records  arena.Of[unusual]
 	messages arena.Messages
-	headers  arena.Of[segments.Property]
+	plain    plain.Memory
 	bytes    int64 // about, of all
 }
 
 func (q *queueMemory) reset() {
 	q.records.Reset()
 	q.messages.Reset()
-	q.headers.Clear()
+	q.plain.Reset()
 	clear(q.slots) // large values are in no arena
 	q.slots, q.bytes = q.slots[:0], 0
 }
@@ -53,6 +51,7 @@ type decoder struct {
 	reader *format.Reader
 
 	decoded format.Record
+	forms   plain.Forms
 	maker   messageMaker
 }
 
@@ -148,8 +147,8 @@ func (m *merger) decode(d *decoder, c *cursor, l *load) error {
 		} else if err != nil {
 			return fmt.Errorf("partition %d, %w", c.number, err)
 		}
-		memory.slots = append(grow.Room(memory.slots, 1), queued{offset: c.read - 1, time: time, err: err})
-		memory.bytes += m.keep(d, l, placed{&memory.slots[len(memory.slots)-1], c})
+		memory.slots = append(grow.Room(memory.slots, 1), queued{offset: c.read - 1, time: time})
+		memory.bytes += m.keep(d, l, placed{&memory.slots[len(memory.slots)-1], c}, err)
 	}
 	c.pieceBytes = min(c.pieceBytes, int64(len(piece))) / 2
 	return nil

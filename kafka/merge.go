@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
@@ -39,7 +40,7 @@ func (c *Client) Merge(ctx context.Context, t *manifest.Topic, s ingest.Settings
 	pass := func() error {
 		fetchCtx, cancel := context.WithCancel(ctx)
 		m = &merger{Client: c, MergeSettings: bounds, ingest: s, now: t.Now(), settled: settled, fetchCtx: fetchCtx}
-		m.runs.making = ahead.NewPool[*segments.Batch]()
+		m.runs.making = ahead.NewPool[appender.Offer]()
 		s.Keys = func(ctx context.Context) iter.Seq2[[]byte, error] { return m.truncated(ctx, t) }
 		result, err := ingest.Merge(ctx, t, m, s)
 		cancel()
@@ -60,7 +61,7 @@ func (c *Client) Merge(ctx context.Context, t *manifest.Topic, s ingest.Settings
 		case err != nil:
 			m.noteFailure(ctx, t)
 			return sum, err
-		case m.stopped != nil && !m.stopped.isOpen && settled == nil:
+		case m.stopped != nil && !m.stopped.isOpen() && settled == nil:
 			settled = m.ends
 			select {
 			case <-ctx.Done():
@@ -68,7 +69,7 @@ func (c *Client) Merge(ctx context.Context, t *manifest.Topic, s ingest.Settings
 			case <-time.After(settleFor):
 			}
 		default:
-			if q := m.stopped; q != nil && q.isOpen && m.now.Sub(q.time.Time()) > time.Minute && s.Format.Warn != nil {
+			if q := m.stopped; q != nil && q.isOpen() && m.now.Sub(q.time.Time()) > time.Minute && s.Format.Warn != nil {
 				s.Format.Warn(fmt.Sprintf("the open transaction at offset %d of partition %d holds back the records after %s in all partitions", q.offset, m.waiting[0].number, q.time))
 			}
 			return sum, nil

@@ -57,8 +57,9 @@ type merger struct {
 	stopped    *queued        // at which the pass has stopped, if it is not its turn yet
 
 	// The memory of single records; see queued.go.
-	bare  format.Record
-	maker messageMaker
+	restored format.Record
+	message  [1]segments.Message
+	maker    messageMaker
 }
 
 const (
@@ -106,10 +107,11 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 	}
 	buffer := cmp.Or(m.BufferBytes, min(m.ingest.MaxMemory/8, defaultBufferBytes), defaultBufferBytes)
 	m.share = max(1, min(fetchBytes, buffer/max(active, 1)*2/3))
+	m.share = max(1, m.share/3) // beside a cursor's queue there are its next load, and earlier queues that runs refer to
+	m.runs.mostRetired = m.share * active
 	m.mostPieceBytes = m.share
-	if pieces.IsBare() { // beside a cursor's queue there are its next load, and earlier queues that runs refer to
-		m.share, m.mostPieceBytes = max(1, m.share/3), barePieceBytes
-		m.runs.mostRetired = m.share * active
+	if pieces.IsBare() {
+		m.mostPieceBytes = barePieceBytes
 	}
 	m.replyBytes = max(1, min(fetchBytes, buffer/max(active, 1)/3))
 	for _, c := range m.cursors {
@@ -163,8 +165,9 @@ func (m *merger) Next(ctx context.Context) (*format.Record, error) {
 		}
 		next = placed{&m.waiting[0].queue[0], m.waiting[0]}
 	}
-	m.taken = m.recordOf(next)
-	return m.taken, next.err
+	taken, err := m.recordOf(next)
+	m.taken = taken
+	return taken, err
 }
 
 // step makes the next record of the merge the first one of m.waiting, or returns io.EOF.
@@ -183,7 +186,7 @@ func (m *merger) step(ctx context.Context) error {
 	}
 	c := m.waiting[0]
 	q := &c.queue[0]
-	if q.isOpen || q.record.Truncates != nil && len(m.cursors) > 1 && q.offset >= m.settled[c.number].Log && m.now.Sub(q.time.Time()) < settleFor {
+	if q.isOpen() || (q.truncates() && len(m.cursors) > 1 && q.offset >= m.settled[c.number].Log && m.now.Sub(q.time.Time()) < settleFor) {
 		m.stopped = q
 		return io.EOF
 	}

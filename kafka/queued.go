@@ -6,60 +6,68 @@ import (
 	"unsafe"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/plain"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// queued is a record that waits for its turn. Most are bare: they are a key, a value, headers and a time, and share all else. Only
-// that is kept of them, which is a fifth of the memory of a format.Record with its message.
+// queued is a record that waits for its turn. Most are plain.
 type queued struct {
-	record *format.Record // merger.bare if it is bare
+	plain.Record
+	whole *unusual // nil if it is plain
+
 	offset int64
 	time   segments.Millis
-	err    error // why it is a bad record
-	isOpen bool  // it stands for the first record of an open transaction, which cannot be read yet
-
-	// Only of a bare one.
-	key, value []byte
-	headers    []segments.Property
-	published  segments.Millis
 }
 
-// keep gives a queued record the contents of d.decoded, in the memory of its load, and returns how many bytes that takes.
+// unusual is a record that is not plain.
+type unusual struct {
+	format.Record
+	err    error // why it is a bad record
+	isOpen bool  // it stands for the first record of an open transaction, which cannot be read yet
+}
+
+func (q *queued) isOpen() bool { return q.whole != nil && q.whole.isOpen }
+
+func (q *queued) order() [2]int64 {
+	if q.whole != nil {
+		return q.whole.Order
+	}
+	return q.Order()
+}
+
+func (q *queued) truncates() bool { return q.whole != nil && q.whole.Truncates != nil }
+
+// keep gives a queued record the contents of d.decoded, in the memory of its load, and returns how many bytes that takes. err is that of a bad record.
 //
 // The place of a record becomes properties. Producers and transactions go: their sequences count in one partition, and only committed
 // records are read.
-func (m *merger) keep(d *decoder, l *load, q placed) int64 {
+func (m *merger) keep(d *decoder, l *load, q placed, err error) int64 {
 	from, memory, size := &d.decoded, l.memory, int64(unsafe.Sizeof(*q.queued))
-	needsPlace := record.NeedsPlace(from)
-	if d.pieces.IsBare() && q.err == nil && !needsPlace {
-		message := &from.Messages[0]
-		q.record, q.published = &m.bare, message.PublishTime
-		l.timing, l.hasBare = from.Timing, true
-		q.key, q.value, q.headers = memory.messages.Bytes.Clone(message.Key), memory.messages.Bytes.Clone(message.Value), memory.headers.Clone(message.Properties)
-		for i := range q.headers {
-			q.headers[i].Value = memory.messages.Bytes.Clone(q.headers[i].Value)
+	if err == nil {
+		if form := d.forms.Of(from); form != nil {
+			memory.plain.Keep(&q.Record, from, form)
+			return size + q.Bytes()
 		}
-		return size + message.Bytes()
 	}
 
-	q.record = &memory.records.Make(1)[0]
-	*q.record = *from
-	if needsPlace {
-		record.NotesOf(q.record).Place = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
+	q.whole = &memory.records.Make(1)[0]
+	*q.whole = unusual{Record: *from, err: err}
+	if record.NeedsPlace(from) {
+		record.NotesOf(&q.whole.Record).Place = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
 	}
 	place := d.maker.withPlace(nil, q)
 	var large []byte // lies in the reply, or in memory that the decoder does not use again; a copy might not fit
-	if d.pieces.IsBare() && q.err == nil && len(from.Messages[0].Value) > limits.AlwaysFits {
+	if d.pieces.IsBare() && err == nil && len(from.Messages[0].Value) > limits.AlwaysFits {
 		large, from.Messages[0].Value = from.Messages[0].Value, nil
 	}
-	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)
+	q.whole.Offset, q.whole.Former, q.whole.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)
 	if large != nil {
-		q.record.Messages[0].Value = large
+		q.whole.Messages[0].Value = large
 	}
-	for i := range q.record.Messages {
-		message := &q.record.Messages[i]
+	for i := range q.whole.Messages {
+		message := &q.whole.Messages[i]
 		message.Txn, message.Producer = segments.Null[segments.TxnID]{}, segments.Null[string]{}
 		message.Sequence, message.Epoch = segments.Null[int64]{}, segments.Null[int32]{}
 		size += message.Bytes() + int64(unsafe.Sizeof(*message))
@@ -69,7 +77,6 @@ func (m *merger) keep(d *decoder, l *load, q placed) int64 {
 
 // messageMaker has the memory of one message. The results of its methods are valid until the next call.
 type messageMaker struct {
-	message    [1]segments.Message
 	properties []segments.Property
 	digits     []byte
 }
@@ -82,21 +89,18 @@ func (m *messageMaker) withPlace(headers []segments.Property, p placed) []segmen
 	return m.properties
 }
 
-// messageOf returns the message of a bare record.
-func (m *messageMaker) messageOf(p placed) *segments.Message {
-	message := &m.message[0]
-	*message = segments.Message{}
-	message.Position, message.BatchSize, message.PublishTime = segments.None, 1, p.published
-	message.Key, message.Value, message.Properties = p.key, p.value, m.withPlace(p.headers, p)
-	return message
+// setMessage sets message to that of a plain record.
+func (m *messageMaker) setMessage(message *segments.Message, p placed) {
+	p.Message(message)
+	message.Properties = m.withPlace(p.Headers, p)
 }
 
-// recordOf returns a record as the appender takes it. It is valid until the next call, or until a cursor is filled.
-func (m *merger) recordOf(p placed) *format.Record {
-	if p.record != &m.bare {
-		return p.record
+// recordOf returns a record as the appender takes it, and its error if it is bad. It is valid until the next call, or until a cursor is filled.
+func (m *merger) recordOf(p placed) (*format.Record, error) {
+	if p.whole != nil {
+		return &p.whole.Record, p.whole.err
 	}
-	m.maker.messageOf(p)
-	m.bare.Messages = m.maker.message[:]
-	return &m.bare
+	m.maker.setMessage(&m.message[0], p)
+	p.Restore(&m.restored, m.message[:])
+	return &m.restored, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"runtime"
 
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/plain"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
@@ -11,7 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The merge can run ahead of the appender. It then collects bare records in runs, of which other goroutines make column batches. The
+// The merge can run ahead of the appender. It then collects plain records in runs, of which other goroutines make column batches. The
 // records of a run that is too short for a batch, or whose batch is not taken, go to the appender one by one.
 //
 //	appender <- | run | run | run | next step <- queues of the cursors
@@ -19,7 +21,7 @@ import (
 // runs is the part of a merger that is ahead of the appender.
 type runs struct {
 	list   []*run
-	making *ahead.Pool[*segments.Batch] // has a job for each run that is full
+	making *ahead.Pool[appender.Offer] // has a job for each run that is full
 
 	// The outcome of the step behind the last run, which Next returns after that.
 	hasStep bool
@@ -31,11 +33,11 @@ type runs struct {
 	retired, mostRetired int64 // bytes of the memories in all runs
 }
 
-// run is some bare records in the order of the merge.
+// run is some plain records in the order of the merge.
 type run struct {
 	records []placed
 	isFull  bool // so it has a job, until that is awaited
-	batch   *record.ColumnBatch
+	offer   appender.Offer
 
 	retired []*queueMemory // that this run is the last to refer to
 }
@@ -49,24 +51,21 @@ type placed struct {
 // placeBytes is about what the properties of a record's place add to Message.Bytes.
 const placeBytes = 72
 
-// PeekBatch returns the next records as a batch, or nil. Its Lines are not set. b is the same in each call.
-func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
-	if !m.decoder.pieces.IsBare() {
-		return nil
-	}
+// PeekBatch offers the next records as a batch, whose Lines are not set. b is the same in each call.
+func (m *merger) PeekBatch(b rows.Batching) appender.Offer {
 	r := &m.runs
 	r.passTaken()
-	for (!r.hasStep || r.stepErr == nil && m.isPlain(b)) && len(r.list) <= min(runtime.GOMAXPROCS(0), maxRunsAhead) && m.mayRetire() {
+	for (!r.hasStep || (r.stepErr == nil && m.isPlain(b))) && len(r.list) <= min(runtime.GOMAXPROCS(0), maxRunsAhead) && m.mayRetire() {
 		m.collect(b)
 	}
 	if len(r.list) == 0 {
-		return nil
+		return appender.Offer{Why: record.OddMessage}
 	}
 	first := r.list[0]
 	if first.isFull {
-		first.batch, first.isFull = &record.ColumnBatch{Rows: r.awaitBatch(), Timing: m.bare.Timing}, false
+		first.offer, first.isFull = r.awaitOffer(), false
 	}
-	return first.batch
+	return first.offer
 }
 
 // maxRunsAhead bounds the memory of runs on a machine with many cores.
@@ -78,17 +77,9 @@ func (m *merger) mayRetire() bool { return m.runs.retired <= m.runs.mostRetired 
 // TakeBatch passes over the batch that PeekBatch has just returned, whose Rows become the caller's.
 func (m *merger) TakeBatch() { m.runs.dropFirst() }
 
-// isPlain reports whether the record of the last step can be in a batch. An empty value deletes in some topics.
+// isPlain reports whether the record of the last step can be in a batch.
 func (m *merger) isPlain(b rows.Batching) bool {
-	q := &m.waiting[0].queue[0]
-	isEmpty := len(q.value) == 0 && (q.value != nil || q.key == nil)
-	return q.record == &m.bare && q.published != record.Untimed && !isEmpty && q.bytes() <= b.MostBytes/4
-}
-
-// bytes returns about the size of the message of a bare record (Message.Bytes).
-func (q *queued) bytes() int64 {
-	m := segments.Message{Key: q.key, Value: q.value, Properties: q.headers}
-	return m.Bytes() + placeBytes
+	return m.waiting[0].queue[0].CanBeInBatch(b.MostBytes)
 }
 
 // collect adds a run, unless the next record is not plain.
@@ -100,42 +91,44 @@ func (m *merger) collect(b rows.Batching) {
 	if r.stepErr != nil || !m.isPlain(b) {
 		return
 	}
-	next, most := new(run), min(shred.BatchBytesOf(b.Setting, m.waiting[0].queue[0].value), b.MostBytes/2)
+	next := &run{offer: appender.Offer{Why: record.ShortRun}}
 	r.list = append(r.list, next)
+	most := min(shred.BatchBytesOf(b.Setting, m.waiting[0].queue[0].Value), b.MostBytes/2)
 	var size int64
+	var alike plain.Run
 	for size < most && r.stepErr == nil && m.isPlain(b) && m.mayRetire() {
 		c := m.waiting[0]
-		next.records = append(next.records, placed{&c.queue[0], c})
-		size += c.queue[0].bytes()
+		q := &c.queue[0]
+		if !alike.Join(&q.Record) {
+			break
+		}
+		next.records = append(next.records, placed{q, c})
+		size += q.Bytes() + placeBytes
 		r.stepErr = m.step(m.fetchCtx)
 	}
 	// The rows of a short run are better joined with their neighbours in a block.
 	next.isFull = size >= most/2
 	if next.isFull {
 		records := next.records
-		r.making.Start(0, func() *segments.Batch { return batchOf(records, b.Setting) })
+		r.making.Start(0, func() appender.Offer { return offerOf(records, alike, b.Setting) })
 	}
 }
 
-// batchOf returns the messages of some records, for a topic with a setting of batch_bytes.
-func batchOf(records []placed, setting int64) *segments.Batch {
-	b := segments.NewBatch()
+// offerOf makes a batch of the records that have joined a run, for a topic with a setting of batch_bytes.
+func offerOf(records []placed, alike plain.Run, setting int64) (offer appender.Offer) {
 	var maker messageMaker
-	for _, p := range records {
-		message := maker.messageOf(p)
-		if message.Value == nil {
-			message.Kind = segments.KindTombstone
-		}
-		b.AddPublished(message)
+	at := func(row int, message *segments.Message) *plain.Record {
+		maker.setMessage(message, records[row])
+		return &records[row].Record
 	}
-	b.Finish(setting)
-	return b
+	offer.ColumnBatch, offer.Why = alike.Batch(len(records), at, setting)
+	return offer
 }
 
-func (r *runs) awaitBatch() *segments.Batch {
+func (r *runs) awaitOffer() appender.Offer {
 	defer r.making.Release()
-	b, _ := r.making.First()
-	return b
+	offer, _ := r.making.First()
+	return offer
 }
 
 // next returns the first record of the runs, or false if there is none. It stays the first until the next call.
@@ -146,11 +139,12 @@ func (r *runs) next() (placed, bool) {
 	}
 	first := r.list[0]
 	if first.isFull {
-		r.awaitBatch().Release()
-	} else if first.batch != nil {
-		first.batch.Rows.Release()
+		first.offer = r.awaitOffer()
 	}
-	first.batch, first.isFull, r.isTaken = nil, false, true
+	if first.offer.ColumnBatch != nil {
+		first.offer.Rows.Release()
+	}
+	first.offer.ColumnBatch, first.isFull, r.isTaken = nil, false, true
 	return first.records[0], true
 }
 

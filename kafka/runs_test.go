@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
@@ -151,7 +152,7 @@ func TestRunsKeepFewQueuesInMemory(t *testing.T) {
 
 	// A batch would hold all records, and a queue about a hundred.
 	m := &merger{Client: client, MergeSettings: MergeSettings{BufferBytes: 128 << 10}, now: topic.Now, fetchCtx: c.Context()}
-	m.runs.making = ahead.NewPool[*segments.Batch]()
+	m.runs.making = ahead.NewPool[appender.Offer]()
 	var most int64
 	m.Stop = func() bool {
 		most = max(most, m.runs.retired)

@@ -210,7 +210,7 @@ func naturalAt(leaf *shred.Leaf, row int) (int64, bool) {
 	if !leaf.Is(shred.JSON) {
 		return 0, false
 	}
-	return natural(leaf.Text(row, nil))
+	return jsonscan.Natural(leaf.Text(row, nil))
 }
 
 // keys returns the keys of the events, or nil unless they have the same members with strings or integers, and no update has changed one.

@@ -3,6 +3,7 @@ package format
 import (
 	"encoding/json/jsontext"
 
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -27,7 +28,7 @@ func nanosWithin(millis, micros, nanos int64) int32 {
 }
 
 func naturalOrNone(v jsontext.Value) int64 {
-	if n, ok := natural(v); ok && len(v) > 0 {
+	if n, ok := jsonscan.Natural(v); ok && len(v) > 0 {
 		return n
 	}
 	return -1

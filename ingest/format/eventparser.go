@@ -31,6 +31,7 @@ type eventParser struct {
 
 	keys, values documents
 	sorter       keySorter
+	keyHead      []byte             // keys that differ from this one only by a last number are canonical; see jsonscan.BeforeLastNumber
 	times        [2]segments.Millis // what the times of a scanned event point to
 	table        *table             // of the last scanned event
 	tableNames   [4]string          // as that event has written them
@@ -170,10 +171,19 @@ func (p *eventParser) parseKey(written []byte) error {
 	if written == nil {
 		return nil
 	}
-	if rest, ok := p.keys.read(written); ok && len(rest) == 0 {
-		return p.takeScannedKey(written)
+	head := jsonscan.BeforeLastNumber(written)
+	if head != nil && bytes.Equal(head, p.keyHead) {
+		p.event.key = written
+		return nil
 	}
-	return p.unmarshalKey(written)
+	if rest, ok := p.keys.read(written); !ok || len(rest) > 0 {
+		return p.unmarshalKey(written)
+	}
+	err := p.takeScannedKey(written)
+	if err == nil && bytes.Equal(p.event.key, written) && p.sorter.keeps(head) {
+		p.keyHead = append(p.keyHead[:0], head...)
+	}
+	return err
 }
 
 // unmarshalKey sets the key of the event to the form that all writers of the same value agree on. A key that is no
@@ -251,7 +261,7 @@ func (e *envelope) order() [2]int64 {
 
 // wholeNumber returns the nearest int64 to a whole number, and 0 for any other JSON.
 func wholeNumber(v jsontext.Value) int64 {
-	n, ok := natural(v)
+	n, ok := jsonscan.Natural(v)
 	if !ok && v.Kind() == '0' {
 		n, _ = strconv.ParseInt(string(v), 10, 64)
 	}

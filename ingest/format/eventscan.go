@@ -2,7 +2,6 @@ package format
 
 import (
 	"bytes"
-	"math"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
@@ -182,7 +181,7 @@ func (p *eventParser) takeTimes(first, second []byte) (times [2]*segments.Millis
 		if v == nil || v[0] == 'n' {
 			continue
 		}
-		n, ok := natural(v)
+		n, ok := jsonscan.Natural(v)
 		if !ok {
 			return times, false
 		}
@@ -216,27 +215,23 @@ func (p *eventParser) takeTable(names [][]byte) bool {
 	return true
 }
 
-// natural reads JSON that is a whole number from 0 to math.MaxInt64.
-func natural(v []byte) (int64, bool) {
-	var n uint64
-	for _, digit := range v {
-		if digit-'0' > 9 {
-			return 0, false
-		}
-		n = 10*n + uint64(digit-'0')
-	}
-	return int64(n), len(v) <= 19 && n <= math.MaxInt64
-}
-
 // keySorter makes most keys canonical without allocations.
 type keySorter struct {
 	scanner jsonscan.Scanner
 	sorted  []byte
+	head    []byte // of the last key that was canonical, and ends with a number
 }
+
+// keeps reports whether keys with a result of jsonscan.BeforeLastNumber are known to be canonical.
+func (s *keySorter) keeps(head []byte) bool { return head != nil && bytes.Equal(head, s.head) }
 
 // sort returns the canonical form of a compact object of scalars, without escapes and with names in ASCII. It reports
 // false for other keys. The result is valid until the next call.
 func (s *keySorter) sort(key []byte) ([]byte, bool) {
+	head := jsonscan.BeforeLastNumber(key)
+	if s.keeps(head) {
+		return key, true
+	}
 	if _, err := s.scanner.Value(key); err != nil || key[0] != '{' || bytes.IndexByte(key, '\\') >= 0 {
 		return nil, false
 	}
@@ -252,6 +247,7 @@ func (s *keySorter) sort(key []byte) ([]byte, bool) {
 		}
 	}
 	if isSorted {
+		s.head = append(s.head[:0], head...)
 		return key, true
 	}
 	s.sorted = s.sorted[:0]

@@ -2,6 +2,7 @@ package format
 
 import (
 	"errors"
+	"io"
 	"runtime"
 	"slices"
 
@@ -160,6 +161,9 @@ func sizeOf(rec *Record) int64 {
 
 // drop forgets what was read, and keeps its memory for the next piece of the input.
 func (a *readAhead) drop() {
+	if a.hasLast || a.err != io.EOF { // the caller has stopped early, and may do so again
+		a.read = 0
+	}
 	for {
 		a.current, _ = a.pool.First()
 		if a.current == nil {
@@ -167,7 +171,7 @@ func (a *readAhead) drop() {
 		}
 		a.release()
 	}
-	a.read, a.hasLast = 0, false
+	a.hasLast = false
 }
 
 // close returns when no worker is running.

@@ -98,11 +98,15 @@ func (s *Selection) plan(t *avroType, outer []string) []selected {
 // selected reads a record by its plan.
 func (r *avroReader) selected(t *avroType, plan []selected, values [][]byte) {
 	r.open('{')
+	r.passNames(t)
 	for i := range plan {
-		switch typ, from := r.unnamed(&t.fields[i]), len(r.out); {
-		case plan[i].path >= 0:
+		typ, path := r.chosen(t.fields[i].typ), plan[i].path
+		switch {
+		case path >= 0:
+			from := len(r.out)
 			r.value(typ)
-			values[plan[i].path] = r.out[from:]
+			values[path] = r.out[from:]
+		case typ.scalar == avroNull:
 		case typ == plan[i].record:
 			r.selected(typ, plan[i].inner, values)
 		default:
@@ -112,36 +116,46 @@ func (r *avroReader) selected(t *avroType, plan []selected, values [][]byte) {
 	r.close('}')
 }
 
-// unnamed begins a field whose name is not written, and returns the type of its value. What is left out counts
-// against MaxBytes with the most that it can be, so no value passes that Value refuses.
-func (r *avroReader) unnamed(f *avroField) *avroType {
+// passNames begins a record whose names are not written. What is left out counts against MaxBytes with the most that it can be, so no value
+// passes that Value refuses.
+func (r *avroReader) passNames(t *avroType) {
 	const longestNumber = 64 // or time, with punctuation
-	r.MaxBytes -= int64(len(f.quoted) + longestNumber)
-	r.isRevised = r.isRevised || f.isBytes
-	if f.typ.branches != nil {
-		if i, ok := r.index(len(f.typ.branches)); ok {
-			return f.typ.branches[i]
-		}
+	r.MaxBytes -= int64(t.nameBytes + longestNumber*len(t.fields))
+	r.isRevised = r.isRevised || t.hasBytes
+}
+
+// chosen returns the type of a field's value, which is a branch if the field is a union.
+func (r *avroReader) chosen(t *avroType) *avroType {
+	if t.branches == nil {
+		return t
 	}
-	return f.typ
+	return r.chosenBranch(t)
+}
+
+func (r *avroReader) chosenBranch(t *avroType) *avroType {
+	if i, ok := r.index(len(t.branches)); ok {
+		return t.branches[i]
+	}
+	return t
 }
 
 // skip checks a value. It writes only those of rare types.
 func (r *avroReader) skip(t *avroType) {
 	switch {
-	case t.kind == "null":
+	case t.scalar == avroNull:
+	case t.scalar == avroLong:
+		r.long()
+	case t.scalar == avroString:
+		r.MaxBytes -= int64(escapedBytes * len(r.sized()))
 	case t.kind == "int":
 		r.int()
-	case t.kind == "long":
-		r.long()
 	case t.kind == "double":
 		r.take(8)
-	case t.kind == "string":
-		r.MaxBytes -= int64(escapedBytes * len(r.take(r.long())))
 	case t.kind == "record" && t.logical == "":
 		r.open('{')
+		r.passNames(t)
 		for i := 0; i < len(t.fields) && r.fits(0); i++ {
-			r.skip(r.unnamed(&t.fields[i]))
+			r.skip(r.chosen(t.fields[i].typ))
 		}
 		r.close('}')
 	default:

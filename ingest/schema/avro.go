@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -111,27 +112,44 @@ func (r *avroReader) take(n int64) []byte {
 	return b
 }
 
+// sized reads bytes behind their length, which is usually below 64 and then takes one byte.
+func (r *avroReader) sized() []byte {
+	if data := r.data; len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(data) {
+		end := 1 + int(data[0]>>1)
+		r.data = data[end:]
+		return data[1:end]
+	}
+	return r.take(r.long())
+}
+
 func (r *avroReader) value(t *avroType) {
 	if !r.fits(0) {
 		return
 	}
-	switch t.kind {
-	case "null":
+	switch t.scalar {
+	case avroNull:
 		r.null()
+	case avroLong:
+		r.number(t, r.long())
+	case avroString:
+		r.text(r.sized())
+	default:
+		r.otherValue(t)
+	}
+}
+
+func (r *avroReader) otherValue(t *avroType) {
+	switch t.kind {
 	case "boolean":
 		r.out = strconv.AppendBool(r.out, r.take(1)[0] == 1)
 	case "int":
 		r.number(t, int64(r.int()))
-	case "long":
-		r.number(t, r.long())
 	case "float":
 		r.out = jsonvalue.AppendFloat(r.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(r.take(4)))), 32)
 	case "double":
 		r.out = jsonvalue.AppendFloat(r.out, math.Float64frombits(binary.LittleEndian.Uint64(r.take(8))), 64)
-	case "string":
-		r.text(r.take(r.long()))
 	case "bytes":
-		r.annotated(t, r.take(r.long()))
+		r.annotated(t, r.sized())
 	case "fixed":
 		r.annotated(t, r.take(int64(t.size)))
 	case "enum":
@@ -182,7 +200,7 @@ func (r *avroReader) number(t *avroType, n int64) {
 	if t.time.append != nil {
 		r.out = t.time.append(r.out, n)
 	} else {
-		r.out = strconv.AppendInt(r.out, n, 10)
+		r.out = jsonscan.AppendInt(r.out, n)
 	}
 }
 
@@ -219,8 +237,7 @@ func (r *avroReader) record(t *avroType) {
 			r.write(f.member, func() { r.value(f.typ) })
 			continue
 		}
-		r.next()
-		r.out = append(append(r.out, f.quoted...), ':')
+		r.out = append(r.out, f.lead...)
 		r.value(f.typ)
 	}
 	r.close('}')

@@ -21,6 +21,7 @@ import (
 // avroType is a type of Avro, ready to decode. It can be a part of itself.
 type avroType struct {
 	kind    string // as the specification names it
+	scalar  avroScalar
 	name    string // of a record, an enum or a fixed type, with its namespace
 	aliases []string
 	logical string // decimal, big-decimal, uuid, duration, or the name of Kafka Connect for the type
@@ -28,15 +29,31 @@ type avroType struct {
 
 	precision, scale, size int
 
-	fields   []avroField
+	fields    []avroField
+	nameBytes int  // of all fields, with their quotes
+	hasBytes  bool // some field is member.isBytes
+
 	inner    *avroType   // of an array or a map
 	branches []*avroType // of a union
 	tags     []string    // the members that stand for them, if the values alone do not tell them apart
 	symbols  []string
 }
 
+// avroScalar stands for the kinds that most values have, which are told apart without comparing names.
+type avroScalar uint8
+
+const (
+	avroOther avroScalar = iota
+	avroNull
+	avroLong
+	avroString
+)
+
+var avroScalars = map[string]avroScalar{"null": avroNull, "long": avroLong, "string": avroString}
+
 type avroField struct {
 	member
+	lead []byte // its name with a colon, and a comma in front unless it is the first
 	name string
 	typ  *avroType
 
@@ -142,7 +159,7 @@ func hidden(attributes map[string]any, name string, into any) {
 type avroNames map[string]*avroType
 
 func (named avroNames) compile(n *avro.SchemaNode, namespace string) (_ *avroType, err error) {
-	t, name := &avroType{kind: n.Type, size: n.Size, symbols: n.Symbols}, n.Name
+	t, name := &avroType{kind: n.Type, scalar: avroScalars[n.Type], size: n.Size, symbols: n.Symbols}, n.Name
 	switch n.Type {
 	case "record", "error", "enum", "fixed":
 		if n.Namespace != "" && !strings.Contains(name, ".") {
@@ -186,6 +203,12 @@ func (named avroNames) compile(n *avro.SchemaNode, namespace string) (_ *avroTyp
 		}
 		m := member{jsonvalue.AppendText(nil, f.Name), typ.isBytes() && !isTaken[f.Name+jsonvalue.BinarySuffix]}
 		field := avroField{member: m, name: f.Name, typ: typ}
+		if len(t.fields) > 0 {
+			field.lead = []byte(",")
+		}
+		field.lead = append(append(field.lead, m.quoted...), ':')
+		t.nameBytes += len(m.quoted)
+		t.hasBytes = t.hasBytes || m.isBytes
 		hidden(f.Props, "aliases", &field.aliases)
 		hidden(f.Props, "default", &field.fallback)
 		t.fields = append(t.fields, field)

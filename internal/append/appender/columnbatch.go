@@ -65,10 +65,14 @@ func (a *Appender) admit(ctx context.Context, b *record.ColumnBatch) (record.Rea
 		return record.EventNulls, nil
 	}
 	for i := range b.Samples {
+		sample := b.Samples[i]
 		for _, guard := range a.input.Guards {
-			if !guard.Knows(&b.Samples[i]) {
+			if !guard.Knows(&sample) {
 				return record.NewShape, nil
 			}
+		}
+		if sample.Types != b.Samples[i].Types {
+			return record.OlderSchema, nil
 		}
 	}
 

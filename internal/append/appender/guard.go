@@ -9,7 +9,7 @@ import (
 // Guard compares change events with the stored rows when their table has other keys or columns. Its methods get ever more
 // expensive, and each is called only if the one before it has returned false.
 type Guard interface {
-	// Knows reports whether a record is like the records before it.
+	// Knows reports whether a record is like the records before it. It may give it other messages, but only together with other Types.
 	Knows(rec *Record) bool
 
 	// Accepts reports whether a record that the topic lacks can be added as it is. The version lacks the uncommitted rows.

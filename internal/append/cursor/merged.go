@@ -29,7 +29,7 @@ type doubting interface {
 
 // batching is a Partitions that can pass records as column batches, without their lines. See appender.BatchReader.
 type batching interface {
-	PeekBatch(rows.Batching) *record.ColumnBatch
+	PeekBatch(rows.Batching) appender.Offer
 	TakeBatch()
 }
 
@@ -91,17 +91,15 @@ func (c *Merged) Next(ctx context.Context, rec *appender.Record) error {
 
 // PeekBatch implements appender.BatchReader.
 func (c *Merged) PeekBatch() appender.Offer {
-	var b *record.ColumnBatch
-	if in, ok := c.In.(batching); ok {
-		b = in.PeekBatch(c.batching)
+	in, ok := c.In.(batching)
+	if !ok {
+		return appender.Offer{Why: record.NoBatches}
 	}
-	if b != nil && b.Lines == nil {
-		b.Lines = make([]int64, b.Rows.Len())
-		for i := range b.Lines {
-			b.Lines[i] = c.records + 1 + int64(i)
-		}
+	offer := in.PeekBatch(c.batching)
+	if offer.ColumnBatch != nil && offer.Lines == nil {
+		offer.Lines = rows.LinesFrom(c.records+1, offer.Rows.Len())
 	}
-	return appender.Offer{ColumnBatch: b, Why: record.NoBatches}
+	return offer
 }
 
 // TakeBatch implements appender.BatchReader.

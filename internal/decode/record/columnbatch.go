@@ -22,7 +22,7 @@ type ColumnBatch struct {
 	// IsBareNull marks the rows that are no events, but the nulls between them; see Record.HasBareNull. It may be nil.
 	IsBareNull []bool
 
-	// Samples are whole records of the batch. Each other one has the table, the columns and the form of the key of one of them. It is
+	// Samples are whole records of the batch. Each other one has the table, the columns and the form of the key of one of them. It may be
 	// nil unless the records are change events or have schemas.
 	Samples []Record
 

@@ -42,6 +42,11 @@ const (
 	OddEvent      Reason = "there is a heartbeat, a TRUNCATE, a change of a key, or the beginning or end of a snapshot"
 	UnsentColumns Reason = "an event lacks columns that the database has not sent"
 	WithSchema    Reason = "the events carry their schemas"
+	OlderSchema   Reason = "the records have an older schema, and get the fields of the newest one"
+
+	// Of a broker.
+	OddMessage Reason = "a message is bad, empty, large or untimed, has a warning, or is an event that needs earlier rows"
+	ShortRun   Reason = "too few messages of one schema follow each other before an unusual one, or before the end"
 )
 
 // Paths counts the records of each path. The zero value is ready to use. It is safe for concurrent use, and a nil one counts nothing.

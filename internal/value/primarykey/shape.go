@@ -14,6 +14,7 @@ package primarykey
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -272,6 +273,20 @@ func (p *Parser) Shows(s Shape, key []byte) bool {
 		kind := m.kind()
 		return c.Name == string(m.column()) && (kind == c.Kind || kind == "" || c.Kind == kindAny)
 	})
+}
+
+// AppendForm adds all of a key that Shows and Route look at. Keys with the same form get the same answers from them.
+func (p *Parser) AppendForm(dst, key []byte) []byte {
+	if key == nil {
+		return dst
+	}
+	route := p.Route(key)
+	dst = append(binary.AppendUvarint(dst, uint64(len(route))), route...)
+	for _, m := range p.members(key) {
+		dst = binary.AppendUvarint(dst, uint64(len(m.name)))
+		dst = append(append(append(dst, m.name...), m.kind()...), ',')
+	}
+	return dst
 }
 
 // HasNames reports whether a key has the columns of a shape, with whatever types.

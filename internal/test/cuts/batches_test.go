@@ -1,0 +1,242 @@
+package cuts_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// stream is many ordinary records, and a few unusual ones.
+type stream struct {
+	*rand.Rand
+	options []string
+	schemas []string
+	records []record
+}
+
+const streamRecords, streamAge = 1200, 4 * time.Hour
+
+func (s *stream) isOdd() bool { return s.IntN(250) == 0 }
+
+func (s *stream) maybe(options ...string) {
+	for _, option := range options {
+		if s.IntN(3) == 0 {
+			s.options = append(s.options, option)
+		}
+	}
+}
+
+// A topic with layout=rows takes no batches, so it is the oracle.
+func TestBatchesFromKafkaEqualTheirRowsWithAllOptions(t *testing.T) {
+	for name, generate := range map[string]func(*stream){
+		"events": (*stream).events, "events in Avro": (*stream).avroEvents, "rows": (*stream).rows, "rows in Avro": (*stream).avroRows,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var inBatches, oneByOne int64
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
+				seed := *firstSeed + i
+				s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
+				generate(s)
+				t.Run(fmt.Sprint(seed), func(t *testing.T) {
+					batched, single := s.compare(t)
+					inBatches, oneByOne = inBatches+batched, oneByOne+single
+				})
+			}
+			if inBatches <= oneByOne {
+				t.Errorf("only %d records came in batches, and %d one by one", inBatches, oneByOne)
+			}
+		})
+	}
+}
+
+func (s *stream) compare(t *testing.T) (inBatches, oneByOne int64) {
+	partitions := 1 + s.IntN(3)
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(int32(partitions), "k"))
+	defer cluster.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("k"), kgo.ProducerBatchMaxBytes(16<<10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	setting := pick(s.Rand, "fold: last", "fold: last", "order: event_time", "fold: partial", "fold: first", "fold: all")
+	start := func(layout string) *world {
+		w := &world{pipelinetest.NewWorld(t, ""), s.Rand}
+		from := fmt.Sprintf("from: 'kafka://%s/k'", cluster.ListenAddrs()[0])
+		if s.schemas != nil {
+			from += w.registry(s.schemas...)
+		}
+		w.reads(strings.Join(append([]string{from, "set: {" + setting + ", " + layout + "}"}, s.options...), ", "))
+		return w
+	}
+	oracle, batched := start("layout: rows"), start("batch_bytes: 1KiB, segment_bytes: "+pick(s.Rand, "64KiB", "1MiB"))
+
+	sent := time.Now().Add(-streamAge)
+	for part := range slices.Chunk(s.records, 400+s.IntN(streamRecords)) {
+		var records []*kgo.Record
+		for _, r := range part {
+			sent = sent.Add(time.Duration(s.IntN(2)) * time.Millisecond)
+			records = append(records, &kgo.Record{Key: r.key, Value: r.value, Timestamp: sent})
+		}
+		oracle.Must(client.ProduceSync(t.Context(), records...).FirstErr())
+		want, _ := oracle.syncAndDescribe()
+		got, report := batched.syncAndDescribe()
+		for i := range max(len(got), len(want)) {
+			if i >= min(len(got), len(want)) || got[i] != want[i] {
+				t.Fatalf("%s\nline %d is\n%q, want\n%q", batched.Text, i, got[min(i, len(got)-1)], want[min(i, len(want)-1)])
+			}
+		}
+		for _, r := range report.Results {
+			inBatches, oneByOne = inBatches+r.Decoded.InBatches, oneByOne+r.Decoded.OneByOne
+		}
+		if want[0] == refusal {
+			break
+		}
+	}
+	return inBatches, oneByOne
+}
+
+const refusal = "refused"
+
+// syncAndDescribe runs a cycle, and returns all that does not depend on where segments end. How much a refused cycle commits does.
+func (w *world) syncAndDescribe() (lines []string, _ pipeline.Report) {
+	report, err := w.Try(w.Context(), pipeline.Env{})
+	w.Must(err)
+	if errors.Join(report.Errors()...) != nil && w.cycle() != nil {
+		return []string{refusal}, report
+	}
+	o := w.outcome("")
+	types, err := w.Latest("t").DeclaredTypes(w.Context())
+	w.Must(err)
+	lines = append(lines, fmt.Sprint(o.doubts), fmt.Sprint(types))
+	for m, err := range source.Read(w.Context(), w.Topic("t"), readerlib.Options{}) {
+		w.Must(err)
+		if time.Since(m.PublishTime.Time()) < streamAge/2 { // a job has made it, at its own time
+			m.PublishTime = 0
+		}
+		m.Position = segments.None
+		lines = append(lines, fmt.Sprintf("%s %d %v %v %d %v %s", textOf(&m, false), m.Kind, m.PublishTime, m.EventTime, m.EventNanos, m.Change, m.Properties))
+	}
+	return append(lines, o.rows...), report
+}
+
+// events has a table whose columns and keys may change, and all kinds of events.
+func (s *stream) events() {
+	s.options = []string{"value: debezium", "rejects: aside"}
+	s.maybe("drop: secret", "event-time: at", "delete-when: 'text=t7'", "key: id", "on-key-change: rekey")
+	table, keyOf, hasExtra := "orders", `{"id":%d}`, true
+	for n := 1; len(s.records) < streamRecords; n++ {
+		id, at := s.IntN(200), begin+1000*n
+		key := fmt.Appendf(nil, keyOf, id)
+		event := func(op, text, snapshot string) []byte {
+			after := "null"
+			if text != "" {
+				extra := map[bool]string{true: `,"extra":1.50`}[hasExtra]
+				after = fmt.Sprintf(`{"id":%d,"at":%d,"secret":"s"%s,"text":%q}`, id, at, extra, text)
+			}
+			return fmt.Appendf(nil, `{"before":null,"after":%s,"op":%q,"ts_ms":%d,"source":{"connector":"postgresql","name":"a","db":"shop","schema":"public",`+
+				`"table":%q,"ts_ms":%d,"ts_us":%d,"lsn":%d,"snapshot":%q}}`, after, op, at, table, at, 1000*at+s.IntN(3), n, snapshot)
+		}
+		switch {
+		case s.IntN(10) == 0:
+			s.records = append(s.records, record{key, event("d", "", "false")}, record{key, nil})
+		case !s.isOdd():
+			s.records = append(s.records, record{key, event(pick(s.Rand, "c", "u"), fmt.Sprint("t", s.IntN(20)), "false")})
+		default:
+			s.records = append(s.records, pick(s.Rand,
+				record{key, event("u", "__debezium_unavailable_value", "false")}, record{key, event("r", "s", "true")}, record{key, event("r", "s", "last")},
+				record{key, event("x", "", "false")}, record{key, []byte(`{"ts_ms":1}`)}, record{key, nil},
+			))
+		}
+		// These changes begin with an ordinary event.
+		switch s.IntN(1500) {
+		case 0, 1, 2, 3:
+			hasExtra = !hasExtra
+		case 4:
+			keyOf = pick(s.Rand, `{"id":"%d"}`, `{"at":1,"id":%d}`)
+		case 5:
+			table = "orders_2"
+		}
+	}
+}
+
+func (s *stream) avroEvents() {
+	const null, some = 0, 1
+	envelope := func(more string) string {
+		return `{"type":"record","name":"Envelope","fields":[{"name":"after","type":["null",{"type":"record","name":"Value","fields":[
+			{"name":"id","type":"long"},{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"text","type":["null","string"]}` + more + `]}]},
+			{"name":"source","type":{"type":"record","name":"Source","fields":[{"name":"connector","type":"string"},{"name":"table","type":"string"},
+			{"name":"ts_ms","type":"long"},{"name":"lsn","type":["null","long"]}]}},{"name":"op","type":"string"}]}`
+	}
+	s.schemas = []string{`{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}`, envelope(""), envelope(`,{"name":"extra","type":"long"}`)}
+	s.options = []string{"value: debezium", "rejects: aside"}
+	s.maybe("drop: text", "event-time: at")
+	schema, firstText := 2, s.IntN(streamRecords)
+	for n := 1; len(s.records) < streamRecords; n++ {
+		id, at := s.IntN(200), begin+1000*n
+		after, op := []any{some, id, at, null}, pick(s.Rand, "c", "u")
+		if n > firstText {
+			after = []any{some, id, at, some, fmt.Sprint("t", n)}
+		}
+		if schema == 3 {
+			after = append(after, n)
+		}
+		if s.IntN(10) == 0 {
+			after, op = []any{null}, "d"
+		}
+		value := framed(schema, append(after, "postgresql", "orders", at, some, n, op)...)
+		if s.isOdd() {
+			schema, value = pick(s.Rand, 2, 3), value[:len(value)-s.IntN(2)]
+		}
+		s.records = append(s.records, record{framed(1, id), value})
+		if op == "d" {
+			s.records = append(s.records, record{framed(1, id), nil})
+		}
+	}
+}
+
+func (s *stream) rows() {
+	s.options = []string{pick(s.Rand, "key: id", "key: [id, region]"), "rejects: aside"}
+	s.maybe("drop: secret", "event-time: at", "delete-when: 'op=D'")
+	for n := range streamRecords {
+		id, at := s.IntN(200), begin+1000*n
+		r := record{fmt.Append(nil, id), fmt.Appendf(nil, `{"id":%d,"region":"eu","at":%d,"op":%q,"secret":"s"}`, id, at, pick(s.Rand, "I", "U", "U", "D"))}
+		if s.isOdd() {
+			r.value = pick(s.Rand, nil, []byte("no JSON"), []byte(`{"region":"eu"}`), fmt.Appendf(nil, `{"id":%d,"region":"eu","at":%d}`, id, begin))
+		}
+		s.records = append(s.records, r)
+	}
+}
+
+// avroRows has producers that take turns with three versions of a schema.
+func (s *stream) avroRows() {
+	s.schemas = orderSchemas
+	version := 1
+	for n := range streamRecords {
+		if s.isOdd() {
+			version = pick(s.Rand, 1, 2, 3, 3, 3)
+		}
+		r := record{fmt.Append(nil, "k", s.IntN(200)), framed(version, []any{fmt.Sprint("n", n), "USD"}[:min(version, 2)]...)}
+		if s.IntN(10) == 0 {
+			r.value = nil
+		}
+		s.records = append(s.records, r)
+	}
+}
