@@ -28,10 +28,10 @@ type alikeRows struct {
 func (s *shredder) addAlike(values []Span) int {
 	const groupLeaves, leastRows, longestPause = 2048, 4, 256
 	a := &s.alike
-	if s.row < a.nextTry || len(s.lastShape) < 2 {
+	if s.row < a.nextTry || len(s.last.pieces) < 2 {
 		return 0
 	}
-	a.groupRows = min(max(a.groupRows, leastRows), max(groupLeaves/len(s.lastShape), 32))
+	a.groupRows = min(max(a.groupRows, leastRows), max(groupLeaves/len(s.last.pieces), 32))
 	group, count := values[s.row:min(len(values), s.row+a.groupRows)], 0
 	if a.hasTemplate || s.makeTemplate() {
 		count = s.addGroup(group)
@@ -53,7 +53,7 @@ func (s *shredder) makeTemplate() bool {
 	a := &s.alike
 	a.Reset()
 	a.escapesOther = false
-	for _, p := range s.lastShape {
+	for _, p := range s.last.pieces {
 		switch {
 		case p.leaf == leafJSON, p.leaf == leafText && p.form&(escapesSlash|escapesHTML) != 0:
 			return false
@@ -77,7 +77,7 @@ func (s *shredder) addGroup(group []Span) int {
 	if count == 0 || !isASCII && (a.escapesOther || !utf8.Valid(s.text[group[0].From:group[count-1].To])) {
 		return 0
 	}
-	pieces, matched := s.lastShape[:len(s.lastShape)-1], count
+	pieces, matched := s.last.pieces[:len(s.last.pieces)-1], count
 	for i, p := range pieces {
 		if count == 0 {
 			break

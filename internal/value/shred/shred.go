@@ -16,6 +16,7 @@
 //
 //	shred.go      Shred, which follows the pieces that it predicts; plain.go is its inner loop
 //	alike.go      takes many rows with the same shape at once
+//	known.go      the earlier shapes, which predict a row that differs from the one before
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already; tableshapes.go has its objects, and codebook.go its dictionaries
 //	gather.go     makes a batch of some rows of stored ones
@@ -35,9 +36,9 @@
 package shred
 
 import (
-	"encoding/binary"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/value/shred/template"
@@ -104,13 +105,17 @@ type shredder struct {
 	steps   int
 
 	batch     *Batch
-	lastShape []*piece
-	pieces    int // of all rows together
+	last      *shape // of the last row that was shredded; without pieces before the first
+	pieces    int    // of all rows together
 	isTooWide bool
 	sum       Checksum // of the values that were shredded
 	shredded  func(first int, values []Span)
 
 	alike alikeRows
+
+	tree     fork
+	forks    int   // of all its shapes
+	unlisted shape // memory for one that is not in the tree
 
 	hasSpacedLeaf bool // a leaf of the kind JSON has white space
 
@@ -125,7 +130,7 @@ type shredder struct {
 
 func newShredder(text []byte, special *specialBytes, depth, maxColumns int) *shredder {
 	return &shredder{
-		text: text, special: special, depth: depth, maxColumns: maxColumns, batch: new(Batch),
+		text: text, special: special, depth: depth, maxColumns: maxColumns, batch: new(Batch), last: new(shape),
 		root:  object{members: make(map[string]*member), steps: make(map[string]*step)},
 		start: piece{to: &object{steps: make(map[string]*step)}},
 	}
@@ -178,30 +183,39 @@ func (s *shredder) noteValues(values []Span) {
 
 // countPieces notes that so many rows through the current one have had the last shape.
 func (s *shredder) countPieces(rows int) {
-	s.pieces += rows * len(s.lastShape)
+	s.pieces += rows * len(s.last.pieces)
 	s.isTooWide = len(s.batch.Columns)*s.row > maxCells(s.pieces)
 }
 
 // add adds the leaves of the value between two places to their columns, and its shape to the batch. It reports whether the value fits.
 func (s *shredder) add(from, to int) bool {
-	for i := 0; i < len(s.lastShape); i++ {
+	own := s.last
+	if len(own.pieces) == 0 {
+		return s.addRest(nil, nil, s.text[from:to])
+	}
+	for i := 0; i < len(own.pieces); i++ {
 		var pieces int
-		pieces, from = s.followPlain(s.lastShape[i:], from, to)
+		pieces, from = s.followPlain(own.pieces[i:], from, to)
 		i += pieces
-		if i == len(s.lastShape) {
+		if i == len(own.pieces) {
 			break
 		}
-		p := s.lastShape[i]
-		n := s.follow(p, s.text[from:to])
+		p, rest := own.pieces[i], s.text[from:to]
+		n := s.follow(p, rest)
 		if n == wrong {
-			return s.addRest(s.lastShape[:i], p, s.text[from:to])
+			begun := own.pieces[:i]
+			own, n = s.turn(own, i, rest)
+			if own == nil {
+				return s.addRest(begun, p, rest)
+			}
 		}
 		from += n
 	}
-	if len(s.lastShape) == 0 {
-		return s.addRest(nil, nil, s.text[from:to])
+	if own == s.last {
+		s.batch.shapes = append(s.batch.shapes, sameShape)
+	} else {
+		s.changeShape(own)
 	}
-	s.batch.shapes = append(s.batch.shapes, sameShape)
 	return true
 }
 
@@ -355,20 +369,18 @@ func (s *shredder) truncate(row int) {
 	}
 }
 
+// noteShape gives the current row the shape that it has learned.
 func (s *shredder) noteShape() {
-	b := s.batch
-	if slices.Equal(s.shape, s.lastShape) {
-		b.shapes = append(b.shapes, sameShape)
+	if slices.Equal(s.shape, s.last.pieces) {
+		s.batch.shapes = append(s.batch.shapes, sameShape)
 		return
 	}
-	for _, p := range s.shape {
-		if p.code == 0 {
-			p.code = b.addPiece(&p.batchPiece)
-		}
-		b.shapes = binary.AppendUvarint(b.shapes, p.code)
-	}
-	s.shape, s.lastShape = s.lastShape, s.shape
-	s.alike.hasTemplate = false
+	s.changeShape(s.newShape(s.shape))
+}
+
+func (s *shredder) changeShape(to *shape) {
+	s.batch.shapes = append(grow.Room(s.batch.shapes, len(to.codes)), to.codes...)
+	s.last, s.alike.hasTemplate = to, false
 }
 
 // finish completes the batch of the rows that were shredded.
