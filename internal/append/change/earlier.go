@@ -67,6 +67,16 @@ func (k *key) addRow(m *message) {
 	}
 }
 
+// hasLateFill reports whether an incomplete row of the segment is older than the winner of its key.
+func (k *key) hasLateFill() bool {
+	for m := k.lastRow; m != nil && m.row != stored; m = m.previous {
+		if m.fill != nil && k.winner.isAfter(m) {
+			return true
+		}
+	}
+	return false
+}
+
 // setLastStored makes a message the only stored one that is known.
 func (k *key) setLastStored(m *message, at segments.Position) {
 	k.lastStored, k.oldest, k.oldestAt = m, m, at
@@ -150,7 +160,8 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 //
 // Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
 // It can also lose to a message without an id: the null of a resent delete, which has won with the time of its row, or a snapshot row,
-// which has the time of its snapshot. hasIDs says that an incomplete row has an id, and so could tell that.
+// which has the time of its snapshot. hasIDs says that an incomplete row has an id, and so could tell that. A change that is late
+// itself may follow one that has lost to any winner.
 func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, hasIDs bool) error {
 	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
 		return err
@@ -169,7 +180,12 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, has
 	} else if isFoldedAsSet && !rule.ByEvent() {
 		return nil
 	} else if isFoldedAsSet && !hasColumnTimes {
-		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.hasID() || (!k.winner.deletes && !hasIDs) })
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			if k.winner.hasID() {
+				return !k.hasLateFill()
+			}
+			return !k.winner.deletes && !hasIDs
+		})
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
 		if err != nil {

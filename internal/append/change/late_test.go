@@ -29,6 +29,13 @@ func TestAChangeBehindALateEventIsMarkedIfNothingProvesItsRow(t *testing.T) {
 	})
 }
 
+func TestALateChangeInheritsFromTheLateOneBeforeItInAnySegment(t *testing.T) {
+	checkLogs(t, byEventTime, []logCase{
+		{"behind an update", []event{update(3, 1, "C"), insert(1, 1, "A"), update(2, 1, unsent)}, "1=C, 1=A, 1=A"},
+		{"behind a delete", []event{remove(3, 1), insert(1, 1, "A"), update(2, 1, unsent)}, "1 deleted, 1=A, 1=A"},
+	})
+}
+
 func TestAKeyUpdateBehindALateEventMovesTheNewestRow(t *testing.T) {
 	to := newTopic(t, byEventTime...)
 	to.send(update(2, 1, "B"), insert(1, 1, "A"), remove(3, 1), null(1), insert(3, 2, unsent))
