@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -86,5 +87,28 @@ func TestAnErasureNeedsBothKeysAfterACycleHasReplacedTheRows(t *testing.T) {
 		if !errors.Is(err, erase.ErrHeld) {
 			t.Errorf("%s: got %v, want %v", arrival, err, erase.ErrHeld)
 		}
+	}
+}
+
+func TestARecordOfUnknownAgeIsNoDoubtIfALaterOneReplacesIt(t *testing.T) {
+	const null = -1
+	for last, rows := range map[int]string{3: "0=3", null: ""} {
+		w := newWorld(t, "")
+		b := w.startBroker("BROKER")
+		b.create(1, "old")
+		b.create(1, "new")
+		b.send("old", 1, 1)
+		w.reads("from: kafka://${BROKER}/old, value: debezium")
+		w.Sync("t:synced")
+		w.erase(`{"id":0}`)
+
+		b.send("new", 1, 2)
+		b.send("new", 1, last)
+		w.reads("from: kafka://${BROKER}/new, source: new, value: debezium")
+		w.Sync("t:synced")
+		w.acknowledge("t")
+		w.resync(resync.Delete)
+		w.Has("t", rows)
+		w.doubts()
 	}
 }

@@ -82,7 +82,7 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 		c.Incomplete = why
 		return c, err
 	}
-	if s.sieve.isUnsure || s.sieve.lostRows() > 0 {
+	if s.sieve.isUnsure() || s.sieve.lostRows() > 0 {
 		c.Incomplete = "keys were erased, and the source does not tell which of their records it has sent since"
 		return c, err
 	}

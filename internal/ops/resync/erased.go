@@ -34,7 +34,10 @@ type sieve struct {
 	hasOtherKeys bool // the options of the second pass can give a record another key than those of the first
 
 	hasOmitted bool // a row of an erased key
-	isUnsure   bool // such a row may have been sent after the erasure, or not be the erased one
+	hasDoubt   bool // such a row may have been sent after the erasure, or not be the erased one
+
+	// undated has, by key, the omitted row that may have been sent after the erasure, until a later record makes it irrelevant.
+	undated map[string]fold.Row
 
 	rewritten    rewrittenKeys
 	hasHeldBack  bool                                 // some messages are tagged
@@ -82,7 +85,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 			s.moved[digest] = v.erasure
 		}
 		// A delete that is a row now may have come after the erasure. The topic keeps nothing that tells.
-		s.isUnsure = s.isUnsure || v.omits && v.deletes && m.Value != nil
+		s.hasDoubt = s.hasDoubt || v.omits && v.deletes && m.Value != nil
 		return v.omits, nil
 	}
 	if !isErased {
@@ -110,12 +113,45 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	// The first pass has no verdict, so the key that the record had was not erased. Its new key may have been erased for
 	// this row, or for another row that had the same value in the earlier key column.
 	mayBeOtherRow := s.hasOtherKeys && !s.isFirst
-	mayBeNewer := state == behindCursor || (age == unknown && held.Key != nil)
-	s.isUnsure = s.isUnsure || (omits && m.Value != nil && (mayBeNewer || mayBeOtherRow))
+	omitsRow := omits && m.Value != nil
+	s.hasDoubt = s.hasDoubt || (omitsRow && (state == behindCursor || mayBeOtherRow))
+	if omitsRow && age == unknown && held.Key != nil {
+		s.addUndated(m)
+	} else if !s.isFirst && len(s.verdicts) == 0 { // other options may give the two records different keys or times
+		s.replaceUndated(&held, m)
+	}
 	if s.isFirst {
 		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}
 	return omits, nil
+}
+
+// isUnsure reports whether the scratch topic may lack a row that was not erased.
+func (s *sieve) isUnsure() bool { return s.hasDoubt || len(s.undated) > 0 }
+
+// addUndated notes an omitted row of unknown age, unless it loses against an earlier one.
+func (s *sieve) addUndated(m *segments.Message) {
+	row, isKnown := s.undated[string(m.Key)]
+	if !isKnown || fold.Of(s.version.Settings).Next(row, fold.RowOf(m)) != fold.Keep {
+		s.undated[string(m.Key)] = fold.RowOf(m)
+	}
+}
+
+// replaceUndated forgets the omitted row of a key if a later message replaces it with what the topic holds. The key then ends
+// the same, whether or not that row was erased.
+func (s *sieve) replaceUndated(held, m *segments.Message) {
+	row, isKnown := s.undated[string(m.Key)]
+	if !isKnown || s.version.IsEventTable() {
+		return
+	}
+	next := fold.Row{Event: fold.Rank(m), Deletes: m.Value == nil}
+	endsAsHeld := !fold.HasValue(held)
+	if !next.Deletes {
+		endsAsHeld = fold.IsSameRow(held, m)
+	}
+	if endsAsHeld && fold.Of(s.version.Settings).Next(row, next) == fold.Replace {
+		delete(s.undated, string(m.Key))
+	}
 }
 
 // tagIfHeldBack tags a message that the topic has never had. An edit of a file can move old lines behind its cursor, and new ones before it.

@@ -303,7 +303,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
 		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
 	}
-	if sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot() || p.mayIgnoreRows()) {
+	if sieve.isUnsure() || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot() || p.mayIgnoreRows()) {
 		const reason = "a resync has left out rows of erased keys, which the source may have sent after the erasure or under other keys"
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtErasedRows, Reason: reason})
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -263,6 +264,7 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 		cursors: cursors{version: base, areFilesUnchanged: r.hasCaughtUp, unreadFiles: make(map[string]bool)},
 		topic:   r.topic, reader: reader, hasOtherKeys: binding.HasOtherKeys(),
 		passed: make(map[string]bool), held: make(map[string]segments.Message), verdicts: make(map[place]verdict), moved: make(map[segments.Digest]manifest.Erasure),
+		undated: make(map[string]fold.Row),
 	}
 	if finder, ok := r.match.Source.(source.GapFinder); ok {
 		if s.gaps, err = finder.Gaps(ctx, source.NewJob(r.match.Options, r.env), base); err != nil {
