@@ -20,7 +20,7 @@ type keyLog struct {
 	deletedIn segments.Position // with fold=partial, a delete and a value in one entry are an update
 	newest    segments.ChangeID
 	seen      map[changeOfKey]bool
-	wasResent bool // the last message
+	wasResent bool // the last message; a stray delete counts, too
 }
 
 type changeOfKey struct {
@@ -32,6 +32,12 @@ type changeOfKey struct {
 type loggedMessage struct {
 	segments.Message
 	life life
+
+	beginsLife bool
+
+	// isStray says that it is a late delete from a time at which the key had no row in the log. A resent TRUNCATE leaves one
+	// under each key that was inserted after its first copy. It ends no life, and makes the lives unsure only as a half of a move.
+	isStray bool
 }
 
 type life struct {
@@ -52,6 +58,11 @@ func (l *keyLog) add(m *segments.Message, mayFollowGap bool) {
 	}
 	if hasID(m) {
 		l.seen[changeOfKey{m.Change, m.Kind}] = true
+		if next, isStray := l.lifeBegunAfter(m); deletes && isStray {
+			l.messages = append(l.messages, loggedMessage{Message: m.Clone(), life: next, isStray: true})
+			l.wasResent = true
+			return
+		}
 		l.isUnsure = l.isUnsure || m.Change.Compare(l.newest) < 0
 		l.newest = m.Change
 	}
@@ -65,12 +76,27 @@ func (l *keyLog) add(m *segments.Message, mayFollowGap bool) {
 	if beginsLife || deletes || hasID(m) || m.BatchSize == 2 {
 		header := m.Clone()
 		header.Value = nil
-		l.messages = append(l.messages, loggedMessage{header, life{string(m.Key), len(l.starts) - 1}})
+		l.messages = append(l.messages, loggedMessage{Message: header, life: life{string(m.Key), len(l.starts) - 1}, beginsLife: beginsLife})
 	}
 	if deletes && !l.isDeleted {
 		l.deletedIn = entry
 	}
 	l.isDeleted = deletes
+}
+
+// lifeBegunAfter returns the life that the database has begun with its next change of the key after m. It returns false if the log
+// lacks that change, or if it is no insert.
+func (l *keyLog) lifeBegunAfter(m *segments.Message) (life, bool) {
+	if m.Change.Compare(l.newest) >= 0 {
+		return life{}, false
+	}
+	for i := range l.messages {
+		if next := &l.messages[i]; !next.isStray && next.Change.Compare(m.Change) >= 0 {
+			isInsert := next.beginsLife && next.Kind != segments.KindTombstone
+			return next.life, isInsert && next.Change != m.Change
+		}
+	}
+	return life{}, false
 }
 
 // readLogs adds the logs of the keys that are not there yet. It uses the key indexes.

@@ -155,6 +155,9 @@ func (g *moveGraph) targets(m move) []life {
 	if !isThere {
 		return nil
 	}
+	if log.messages[i].isStray {
+		return g.livesOf(m.other)
+	}
 	return []life{log.messages[i].life}
 }
 
@@ -229,6 +232,9 @@ func (s *speller) findMoves(ctx context.Context, logs map[string]*keyLog, keys [
 	link := func(how evidence, half *loggedMessage, m *segments.Message) {
 		if half != nil && m.Key != nil && m.Kind != half.Kind && string(m.Key) != half.life.key {
 			moves = append(moves, move{how, half.life, string(m.Key), m.Position})
+			if half.isStray { // the key has had a row that the log lacks
+				logs[half.life.key].isUnsure = true
+			}
 		}
 	}
 	var deleted segments.Message // the last message if that was a delete, else without a key

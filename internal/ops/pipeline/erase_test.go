@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -110,5 +111,50 @@ func TestARecordOfUnknownAgeIsNoDoubtIfALaterOneReplacesIt(t *testing.T) {
 		w.resync(resync.Delete)
 		w.Has("t", rows)
 		w.doubts()
+	}
+}
+
+// changeEvent returns the line of an event from Debezium. An insert and a delete with the same lsn are an update of the key.
+func changeEvent(op string, id, lsn int) string {
+	key, after := fmt.Sprintf(`{"id":%d}`, id), "null"
+	switch op {
+	case "c":
+		after = fmt.Sprintf(`{"id":%d,"n":%d}`, id, lsn)
+	case "t":
+		key = "null"
+	}
+	return fmt.Sprintf(`{"key":%s,"value":{"op":%q,"after":%s,"source":{"connector":"postgresql","ts_ms":1700000000000,"lsn":%d}}}`+"\n", key, op, after, lsn)
+}
+
+// keysNamedByErasing imports events, erases an id, and returns those of the ids 1 to 3 that the command to complete the erasure names.
+func (w *world) keysNamedByErasing(id int, events ...string) (named []int) {
+	w.reads("from: s3://in/t/, format: debezium")
+	w.putText("t/1.json", strings.Join(events, ""))
+	w.Sync("t:synced")
+	r, err := w.Runner.Erase(w.Context(), w.Topic("t"), [][]byte{fmt.Appendf(nil, `{"id":%d}`, id)}, jobs.EraseOptions{})
+	if !errors.Is(err, erase.ErrHeld) {
+		w.Must(err)
+	}
+	for other := 1; other <= 3; other++ {
+		if strings.Contains(fmt.Sprint(r.Held), fmt.Sprintf(`{"id":%d}`, other)) {
+			named = append(named, other)
+		}
+	}
+	return named
+}
+
+func TestAResentTruncateLinksNoOtherRowToAnErasure(t *testing.T) {
+	w := newWorld(t, "")
+	resent := changeEvent("t", 0, 1) + changeEvent("c", 1, 2)
+	firstLeaves := changeEvent("d", 1, 3) + changeEvent("c", 2, 3)
+	secondFollows := changeEvent("c", 3, 4) + changeEvent("d", 3, 5) + changeEvent("c", 1, 5)
+	w.Equal("the named keys", w.keysNamedByErasing(3, resent, resent, firstLeaves, secondFollows), []int{1, 3})
+}
+
+func TestALateHalfOfAKeyUpdateStillLinksItsKeys(t *testing.T) {
+	for _, id := range []int{1, 2} {
+		w := newWorld(t, "")
+		named := w.keysNamedByErasing(id, changeEvent("c", 2, 1), changeEvent("c", 1, 2), changeEvent("d", 1, 3), changeEvent("d", 1, 1))
+		w.Equal("the named keys", named, []int{1, 2})
 	}
 }
