@@ -300,7 +300,9 @@ func (p *planner) openSet(pending []*step) error {
 // areNext reports whether the summary alone shows that the pending files continue the set. This is the fast path, on which
 // a new file costs the same in a large folder as in a small one.
 func (p *planner) areNext(pending []*step) (bool, error) {
-	if p.last.IsNone() || len(pending) == 0 {
+	// A topic without messages can still have read a full load, if that had no rows.
+	mayBeSecondLoad := p.summary.revision > 0 && slices.ContainsFunc(pending, func(s *step) bool { return s.file.isFullLoad() })
+	if len(pending) == 0 || (p.last.IsNone() && !mayBeSecondLoad) {
 		return true, nil
 	}
 	mark := p.summary.mark(p.folder)

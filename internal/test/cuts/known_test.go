@@ -159,6 +159,27 @@ func TestTheLoadAfterAnEmptyOneReplacesTheTable(t *testing.T) {
 	w.syncs("LOAD00000001.csv", []string{"id,n"}, "")
 }
 
+func TestTheLoadAfterAnEmptyFirstOneIsASecondLoad(t *testing.T) {
+	t.Run("in its place", func(t *testing.T) {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(9 * time.Hour)
+		w.put("data/LOAD00000001.parquet", parquetOf(schemaOf("#id", "#n"), nil))
+		w.Must(w.cycle())
+		w.writesAgo(time.Hour)
+		w.put("data/LOAD00000001.parquet", parquetOf(schemaOf("#id", "#n"), []string{`{"id":2,"n":2}`}))
+		w.Must(w.cycle())
+		w.has("n", "2=2")
+	})
+	t.Run("beside it", func(t *testing.T) {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(9 * time.Hour)
+		w.put("data/LOAD00000001.parquet", parquetOf(schemaOf("#id", "#n"), nil))
+		w.Must(w.cycle())
+		w.writesAgo(time.Hour)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "2,2"}, "2=2", manifest.DoubtLateFile)
+	})
+}
+
 func TestALoadThatOnlyHasANewTimeReplacesNoUnreadChange(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	w.writesAgo(9 * time.Hour)
