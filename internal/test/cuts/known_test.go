@@ -389,3 +389,15 @@ func (w *world) column(name string) (cells []string) {
 	slices.Sort(cells)
 	return cells
 }
+
+// docs/guarantees.md lists this case as one that goes undetected.
+func TestAnAuditFindsAKeyThatALateRowHasBroughtBack(t *testing.T) {
+	w := newWorld(t, "format: debezium, set: {order: event_time, tombstone_retention: 0s}")
+	w.syncs("1.json", []string{eventLine("c", "a", 1, 1), eventLine("d", "a", 1, 5)}, "")
+	w.syncs("2.json", []string{eventLine("c", "a", 1, 3)}, "1=3")
+	a := w.Audit("t")
+	w.Equal("what the audit has found", []any{a.Against, a.Extra}, "[source 1]")
+
+	w.SyncWith(pipeline.Env{Resync: "t"}, "")
+	w.has("n", "")
+}
