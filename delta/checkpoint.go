@@ -60,11 +60,11 @@ func (s *State) encodeCheckpoint() (_ []byte, rows int64, err error) {
 	newest, oldest := maps.Clone(s.removed), int64(math.MaxInt64)
 	var copied []parquet.RowGroup
 	if s.stored != nil {
-		if copied, err = s.stored.groups(); err != nil {
+		if copied, err = groupsOf(s.stored); err != nil {
 			return nil, 0, err
 		}
 		for last := len(copied) - 1; last >= 0 && copied[last].NumRows() < int64(max(openGroupRows, len(newest))); last-- {
-			s.addRemoves(newest, copied[last:])
+			addRemoves(s, newest, copied[last:])
 			copied = copied[:last]
 		}
 		oldest = s.stored.oldest

@@ -29,8 +29,9 @@ type storedRemoves struct {
 	oldest     int64  // time of a remove action, in ms
 }
 
-// groups returns the row groups with the removes.
-func (r *storedRemoves) groups() ([]parquet.RowGroup, error) {
+// groupsOf returns the row groups with the removes. No method of a State has a type of parquet-go, because Go would compile the generic
+// parts of that library again in every package that uses a State.
+func groupsOf(r *storedRemoves) ([]parquet.RowGroup, error) {
 	file, err := parquet.OpenFile(bytes.NewReader(r.checkpoint), int64(len(r.checkpoint)), parquet.SkipBloomFilters(true))
 	if err != nil {
 		return nil, err
@@ -43,7 +44,7 @@ func (r *storedRemoves) groups() ([]parquet.RowGroup, error) {
 const lostRemoves = "ledgerfold-lost-remove-actions"
 
 // addRemoves adds the remove actions of some row groups to a map, unless it has later ones.
-func (s *State) addRemoves(to map[string]*removed, groups []parquet.RowGroup) {
+func addRemoves(s *State, to map[string]*removed, groups []parquet.RowGroup) {
 	for _, group := range groups {
 		actions, err := readActions(group)
 		if err != nil {
@@ -63,9 +64,9 @@ func (s *State) decodeRemoves() {
 	if s.stored == nil {
 		return
 	}
-	groups, _ := s.stored.groups() // the same bytes were opened before
+	groups, _ := groupsOf(s.stored) // the same bytes were opened before
 	s.removed, s.stored = maps.Clone(s.removed), nil
-	s.addRemoves(s.removed, groups)
+	addRemoves(s, s.removed, groups)
 }
 
 // withAllRemoves returns s, or a copy whose removed is complete.

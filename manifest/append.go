@@ -122,7 +122,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 		producers = append(producers, put(p))
 	}
 	m.nodes.cutoff = e.ProducerCutoff
-	m.lists.Producers = m.lists.Producers.forget(e.ProducerCutoff)
+	m.lists.Producers = forgetBefore(m.lists.Producers, e.ProducerCutoff)
 	if err := changeList(ctx, m, &m.lists.Producers, "producers", producers...); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (e Append) addTransactions(ctx context.Context, m *Manifest) error {
 // maxRead is the entry before the first message of the first open transaction, or last if none
 // is open.
 func (l *lists) maxRead(last segments.Position) segments.Position {
-	if open := l.Transactions.sum(); open.hasTxns() {
+	if open := sumOf(l.Transactions); open.hasTxns() {
 		return open.TxnsAfter.V
 	}
 	return last

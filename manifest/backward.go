@@ -10,6 +10,8 @@ import (
 
 // Before yields the versions before m that have not expired, the newest first. It reads several at
 // once.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (t *Topic) Before(ctx context.Context, m *Manifest) iter.Seq2[*Manifest, error] {
 	type result struct {
 		m   *Manifest

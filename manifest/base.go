@@ -142,7 +142,7 @@ func (m *Manifest) hasBaseOf(other *Manifest) bool {
 
 func (m *Manifest) dropBase(ctx context.Context) error {
 	m.lists.BaseInfo = nil
-	if m.lists.BaseTier.isEmpty() {
+	if hasNoItems(m.lists.BaseTier) {
 		return nil
 	}
 	return changeList(ctx, m, &m.lists.BaseTier, "base", change[Segment]{key{}, endKey, nil})

@@ -167,7 +167,7 @@ func (e Compact) join(ctx context.Context, m *Manifest) ([]Segment, error) {
 		return nil, err
 	}
 	isReclaimed := slices.ContainsFunc(e.Reclaims, func(r Rewrite) bool { return r.Inputs[len(r.Inputs)-1].Range.Through == e.From })
-	if m.lists.Compacted.isEmpty() || isReclaimed {
+	if hasNoItems(m.lists.Compacted) || isReclaimed {
 		return joinEmpty(e.Outputs), nil
 	}
 	last, _, err := itemAt(ctx, m.nodes, m.lists.Compacted, endKey, endKey)

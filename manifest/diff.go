@@ -35,7 +35,7 @@ func (m *Manifest) looksUp(ctx context.Context, object string) (bool, error) {
 		}
 		for _, l := range m.lists.nodes(lists{}) {
 			for ; l.now != nil; l = l.above() {
-				if l.now.isEmpty() {
+				if hasNoItems(*l.now) {
 					continue
 				}
 				ref, _, err := itemAt(ctx, m.nodes, *l.now, first, endKey)
@@ -132,6 +132,8 @@ func (m *Manifest) unshared(ctx context.Context, s *Segment, others []list[Segme
 
 // Objects yields the objects that m names: segments, key indexes, deletion vectors, locators, and the
 // nodes of its lists.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) Objects(ctx context.Context) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for g, err := range m.without(ctx, &Manifest{nodes: m.nodes}) {

@@ -52,6 +52,8 @@ func (m *Manifest) Erasure(ctx context.Context, key segments.Digest) (Erasure, b
 }
 
 // Erasures yields the last erasure of each key, in order of digest.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) Erasures(ctx context.Context) iter.Seq2[Erasure, error] {
 	return func(yield func(Erasure, error) bool) {
 		for e, err := range scanList(ctx, m.nodes, m.lists.Erasures, key{}, endKey, nil) {
@@ -175,6 +177,8 @@ func (m *Manifest) MergedAt(ctx context.Context, e Erasure) (merged []Merged, is
 }
 
 // Dropped yields the segments of m whose files next does not name. A file can be that of several segments.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) Dropped(ctx context.Context, next *Manifest) iter.Seq2[*Segment, error] {
 	return func(yield func(*Segment, error) bool) {
 		for t, tier := range m.segmentLists() {

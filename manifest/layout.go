@@ -12,7 +12,7 @@ import (
 
 // columnSegments is named while a segment has layout=columns. The key index of such a segment may lack pages, and it may have a LiveIndex.
 var columnSegments = feature{name: "column_segments", need: byReaders, isUsed: func(m *Manifest) bool {
-	return m.lists.Originals.sum().InColumns+m.lists.Compacted.sum().InColumns > 0
+	return sumOf(m.lists.Originals).InColumns+sumOf(m.lists.Compacted).InColumns > 0
 }}
 
 // ColumnChecksums says whether the rows of CSV, Parquet, Arrow and Postgres are imported without being printed as JSON. Their blocks

@@ -33,7 +33,7 @@ import (
 // the last items also if a change replaces them together with items of nodes. Any other change
 // writes the nodes on the way to the items that it changes. The other nodes are named again.
 //
-// What reads or writes nodes is a function and no method. Go compiles all methods again for each type of
+// A list has functions and no methods. Go compiles all methods again for each type of
 // item, in every package that imports Manifest, which takes seconds each time.
 type list[T item] struct {
 	Nodes *list[node] `json:"nodes,omitempty"`
@@ -186,13 +186,13 @@ func checkItems[T item](items []T) error {
 	return nil
 }
 
-// isEmpty reports whether the list has no items.
-func (l list[T]) isEmpty() bool { return len(l.Items) == 0 && l.Nodes == nil }
+// hasNoItems reports whether the list has no items.
+func hasNoItems[T item](l list[T]) bool { return len(l.Items) == 0 && l.Nodes == nil }
 
-// sum adds up all items. It reads nothing.
-func (l list[T]) sum() (sum Totals) {
+// sumOf adds up all items. It reads nothing.
+func sumOf[T item](l list[T]) (sum Totals) {
 	if l.Nodes != nil {
-		sum = l.Nodes.sum()
+		sum = sumOf(*l.Nodes)
 	}
 	for _, it := range l.Items {
 		sum.add(it.sum())
@@ -200,16 +200,16 @@ func (l list[T]) sum() (sum Totals) {
 	return sum
 }
 
-// begin is the key of the first item that is in the manifest, or end if there is none.
-func (l list[T]) begin(end key) key {
+// firstKey is the key of the first item that is in the manifest, or end if there is none.
+func firstKey[T item](l list[T], end key) key {
 	if len(l.Items) > 0 {
 		return l.Items[0].key()
 	}
 	return end
 }
 
-// inNodes reports whether an item with key k would lie in a node.
-func (l list[T]) inNodes(k key) bool {
+// isInNodes reports whether an item with key k would lie in a node.
+func isInNodes[T item](l list[T], k key) bool {
 	return l.Nodes != nil && (len(l.Items) == 0 || k.before(l.Items[0].key()))
 }
 
@@ -217,8 +217,8 @@ func (l list[T]) inNodes(k key) bool {
 // is where the item after it begins, or end. The list must not be empty.
 func itemAt[T item](ctx context.Context, n *nodes, l list[T], k, end key) (found T, next key, err error) {
 	items := l.Items
-	if l.inNodes(k) {
-		ref, next, err := itemAt(ctx, n, *l.Nodes, k, l.begin(end))
+	if isInNodes(l, k) {
+		ref, next, err := itemAt(ctx, n, *l.Nodes, k, firstKey(l, end))
 		if err != nil {
 			return found, next, err
 		}
@@ -236,7 +236,7 @@ func itemAt[T item](ctx context.Context, n *nodes, l list[T], k, end key) (found
 
 // getItem returns the item with key k.
 func getItem[T item](ctx context.Context, n *nodes, l list[T], k key) (found T, ok bool, err error) {
-	if l.isEmpty() {
+	if hasNoItems(l) {
 		return found, false, nil
 	}
 	if near, _, err := itemAt(ctx, n, l, k, endKey); err != nil || near.key() == k {
@@ -266,7 +266,7 @@ func scanList[T item](ctx context.Context, n *nodes, l list[T], from, to key, wa
 				}
 			}
 		}
-		if l.inNodes(from) {
+		if isInNodes(l, from) {
 			refs := func(yield func(result) bool) {
 				for ref, err := range scanList(ctx, n, *l.Nodes, from, to, want) {
 					if !yield(result{ref: ref, err: err}) {
@@ -342,8 +342,8 @@ type change[T item] struct {
 // put is a change that adds an item, or replaces that with the same key.
 func put[T item](it T) change[T] { return change[T]{it.key(), it.key().next(), []T{it}} }
 
-// split divides c at a key. If c ends there or before, there is no rest: it is empty.
-func (c change[T]) split(k key) (before, rest change[T]) {
+// splitChange divides c at a key. If c ends there or before, there is no rest: it is empty.
+func splitChange[T item](c change[T], k key) (before, rest change[T]) {
 	if !k.before(c.to) {
 		return c, change[T]{c.to, c.to, nil}
 	}
@@ -369,19 +369,19 @@ func withChanges[T item](ctx context.Context, n *nodes, l list[T], name string, 
 	changes = slices.Clone(changes)
 	var refs []change[node]
 	var end []T
-	for len(changes) > 0 && l.inNodes(changes[0].from) {
+	for len(changes) > 0 && isInNodes(l, changes[0].from) {
 		// One node is replaced, and those after it as long as too few items are left for one.
 		r := change[node]{from: changes[0].from, to: changes[0].from}
 		var items []T
 		isFew := func() bool { return len(items) > 0 && !exceeds(items, n.bytesOf(name)/4) }
-		for isFirst := true; r.to.before(l.begin(endKey)) && (isFirst || isFew()); isFirst = false {
-			ref, next, err := itemAt(ctx, n, *l.Nodes, r.to, l.begin(endKey))
+		for isFirst := true; r.to.before(firstKey(l, endKey)) && (isFirst || isFew()); isFirst = false {
+			ref, next, err := itemAt(ctx, n, *l.Nodes, r.to, firstKey(l, endKey))
 			if err != nil {
 				return l, err
 			}
 			var here []change[T]
 			for len(changes) > 0 && changes[0].from.before(next) {
-				c, rest := changes[0].split(next)
+				c, rest := splitChange(changes[0], next)
 				here = append(here, c)
 				if changes[0] = rest; !rest.from.before(rest.to) {
 					changes = changes[1:]
@@ -400,7 +400,7 @@ func withChanges[T item](ctx context.Context, n *nodes, l list[T], name string, 
 				r.from = ref.First
 			}
 		}
-		if !r.to.before(l.begin(endKey)) && len(replace(l.Items, changes)) == 0 {
+		if !r.to.before(firstKey(l, endKey)) && len(replace(l.Items, changes)) == 0 {
 			end, items = items, nil // else each append would change the last node
 		}
 		var err error
@@ -425,7 +425,7 @@ func shortenList[T item](ctx context.Context, n *nodes, l list[T], name string) 
 	if len(l.Items) >= leastMoved && exceeds(l.Items, n.inlineBytes()) {
 		moved := l.Items[:len(l.Items)-1]
 		c := change[node]{from: moved[0].key(), to: endKey}
-		if !l.Nodes.isEmpty() {
+		if !hasNoItems(*l.Nodes) {
 			last, _, err := itemAt(ctx, n, *l.Nodes, endKey, endKey)
 			if err != nil {
 				return l, err
@@ -450,7 +450,7 @@ func shortenList[T item](ctx context.Context, n *nodes, l list[T], name string) 
 		}
 		l = list[T]{&nodes, l.Items[len(l.Items)-1:]}
 	}
-	if l.Nodes.isEmpty() {
+	if hasNoItems(*l.Nodes) {
 		l.Nodes = nil
 	}
 	return l, nil
@@ -509,13 +509,14 @@ func add[T item](n *nodes, name string, items []T) ([]node, error) {
 	return refs, nil
 }
 
-// forget removes the items that were last used before a time, as far as it need not read a
+// forgetBefore removes the items that were last used before a time, as far as it need not read a
 // node for that. The others go when their node is written again.
-func (l list[T]) forget(before segments.Millis) list[T] {
+func forgetBefore[T item](l list[T], before segments.Millis) list[T] {
 	l.Items = slices.DeleteFunc(slices.Clone(l.Items), func(it T) bool { return it.sum().Used < before })
 	if l.Nodes != nil {
-		nodes := l.Nodes.forget(before)
-		if l.Nodes = &nodes; nodes.isEmpty() {
+		nodes := forgetBefore(*l.Nodes, before)
+		l.Nodes = &nodes
+		if hasNoItems(nodes) {
 			l.Nodes = nil
 		}
 	}

@@ -121,8 +121,8 @@ func TestAListIsASortedSlice(t *testing.T) {
 			for _, it := range v.items {
 				sum.add(it.sum())
 			}
-			if v.list.sum() != sum || v.list.isEmpty() != (len(v.items) == 0) {
-				t.Fatalf("version %d has the sum %+v, want %+v", i, v.list.sum(), sum)
+			if sumOf(v.list) != sum || hasNoItems(v.list) != (len(v.items) == 0) {
+				t.Fatalf("version %d has the sum %+v, want %+v", i, sumOf(v.list), sum)
 			}
 			checkShape(t, n, v.list)
 
@@ -168,7 +168,7 @@ func TestAListIsASortedSlice(t *testing.T) {
 			}
 
 			// What is forgotten is old, and what the manifest has is looked at.
-			left := v.list.forget(3)
+			left := forgetBefore(v.list, 3)
 			kept := collected(t, scanList(ctx, n, left, key{}, endKey, nil))
 			for _, it := range v.items {
 				if _, isLeft := slices.BinarySearchFunc(kept, it, func(a, b number) int { return int(a.N) - int(b.N) }); !isLeft && it.Last >= 3 {

@@ -215,11 +215,15 @@ func (m *Manifest) Compacted(ctx context.Context, r segments.Range) iter.Seq2[*S
 }
 
 // OriginalsBackward yields all originals, the newest first, as Originals does.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) OriginalsBackward(ctx context.Context) iter.Seq2[*Segment, error] {
 	return scanBackward(ctx, m.nodes, m.lists.Originals)
 }
 
 // CompactedBackward yields all compacted segments, the newest first, as Compacted does.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) CompactedBackward(ctx context.Context) iter.Seq2[*Segment, error] {
 	return scanBackward(ctx, m.nodes, m.lists.Compacted)
 }
@@ -227,6 +231,7 @@ func (m *Manifest) CompactedBackward(ctx context.Context) iter.Seq2[*Segment, er
 // All is the range of all entries that a topic can have.
 var All = segments.Range{After: segments.None, Through: segments.At(math.MaxInt64, math.MaxInt64)}
 
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) overlapping(ctx context.Context, l list[Segment], r segments.Range) iter.Seq2[*Segment, error] {
 	return func(yield func(*Segment, error) bool) {
 		if r.IsEmpty() {
@@ -277,12 +282,14 @@ func Collect(list iter.Seq2[*Segment, error]) (all []*Segment, err error) {
 
 // OriginalTotals adds up the originals, and CompactedTotals the compacted segments. They read
 // nothing.
-func (m *Manifest) OriginalTotals() Totals { return m.lists.Originals.sum() }
+func (m *Manifest) OriginalTotals() Totals { return sumOf(m.lists.Originals) }
 
 // CompactedTotals adds up the compacted segments.
-func (m *Manifest) CompactedTotals() Totals { return m.lists.Compacted.sum() }
+func (m *Manifest) CompactedTotals() Totals { return sumOf(m.lists.Compacted) }
 
 // Ledgers yields the ledgers from number first on, in order, also those that were trimmed.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) Ledgers(ctx context.Context, first int64) iter.Seq2[segments.Ledger, error] {
 	return func(yield func(segments.Ledger, error) bool) {
 		for l, err := range scanList(ctx, m.nodes, m.lists.Ledgers, ledgerKey(max(first, 0)), endKey, nil) {
@@ -303,12 +310,12 @@ func (m *Manifest) Producer(ctx context.Context, name string) (Producer, bool, e
 }
 
 // Producers is the number of known producers. Some may have expired.
-func (m *Manifest) Producers() int64 { return m.lists.Producers.sum().Items }
+func (m *Manifest) Producers() int64 { return sumOf(m.lists.Producers).Items }
 
 // Transactions returns what the topic knows around a transaction: the interval that has it, or
 // the last one before it, and the first one after it, as far as they are of its coordinator.
 func (m *Manifest) Transactions(ctx context.Context, id segments.TxnID) (around []txnfilter.Interval, err error) {
-	if m.lists.Transactions.isEmpty() {
+	if hasNoItems(m.lists.Transactions) {
 		return nil, nil
 	}
 	near, next, err := itemAt(ctx, m.nodes, m.lists.Transactions, txnKey(id), endKey)

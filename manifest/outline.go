@@ -41,7 +41,7 @@ func listParts[T item](ctx context.Context, n *nodes, l list[T], least int) (par
 		}
 		if len(parts)+len(l.Items) < least {
 			parts = nil
-			for it, err := range scanList(ctx, n, l, key{}, l.begin(endKey), nil) {
+			for it, err := range scanList(ctx, n, l, key{}, firstKey(l, endKey), nil) {
 				if err != nil {
 					return nil, err
 				}
@@ -77,8 +77,8 @@ func (m *Manifest) NewTotals(ctx context.Context) (Totals, error) {
 
 // sumFrom adds up the items from the last one whose key is not above k.
 func sumFrom[T item](ctx context.Context, n *nodes, l list[T], k key) (sum Totals, err error) {
-	if l.inNodes(k) {
-		ref, next, err := itemAt(ctx, n, *l.Nodes, k, l.begin(endKey))
+	if isInNodes(l, k) {
+		ref, next, err := itemAt(ctx, n, *l.Nodes, k, firstKey(l, endKey))
 		if err != nil {
 			return sum, err
 		}
@@ -89,7 +89,7 @@ func sumFrom[T item](ctx context.Context, n *nodes, l list[T], k key) (sum Total
 		for _, it := range items[floor(items, k):] {
 			sum.add(it.sum())
 		}
-		if next.before(l.begin(endKey)) {
+		if next.before(firstKey(l, endKey)) {
 			rest, err := sumFrom(ctx, n, *l.Nodes, next)
 			if err != nil {
 				return sum, err

@@ -50,6 +50,8 @@ func (m *Manifest) Source(ctx context.Context, name string) (Source, bool, error
 
 // SourcesWithPrefix yields the sources whose names begin with a prefix, in order of their names. It yields none unless
 // HasManySources is true.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) SourcesWithPrefix(ctx context.Context, prefix string) iter.Seq2[Source, error] {
 	return func(yield func(Source, error) bool) {
 		for s, err := range scanList(ctx, m.nodes, m.lists.SortedSources, key{name: prefix}, key{name: prefix + "\xff"}, nil) {
@@ -65,6 +67,8 @@ func (m *Manifest) SourcesWithPrefix(ctx context.Context, prefix string) iter.Se
 }
 
 // AllSources yields all sources, in no particular order.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (m *Manifest) AllSources(ctx context.Context) iter.Seq2[Source, error] {
 	return func(yield func(Source, error) bool) {
 		for s, err := range scanList(ctx, m.nodes, m.lists.Sources, key{}, endKey, nil) {
@@ -115,7 +119,7 @@ func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []stri
 	if slices.ContainsFunc(sources, Source.hasTimedSum) {
 		m.require(timedSums)
 	}
-	if !m.HasManySources() && m.lists.Sources.sum().Items > m.nodes.maxUnsorted() {
+	if !m.HasManySources() && sumOf(m.lists.Sources).Items > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {
 			return err
 		}

@@ -174,6 +174,8 @@ func (t *Topic) searchByTime(ctx context.Context, at time.Time) (*Manifest, erro
 }
 
 // Versions yields the versions that can still be read, oldest first.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (t *Topic) Versions(ctx context.Context) iter.Seq2[*Manifest, error] {
 	return func(yield func(*Manifest, error) bool) {
 		latest, err := t.Latest(ctx)

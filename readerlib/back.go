@@ -44,6 +44,8 @@ func (r *Reader) SeekBack(ctx context.Context, p segments.Position, n int) error
 // and moves the place back along: all messages of the key from there to p were yielded. So if the
 // loop ends early, History continues before the place. The view must not be Latest, for which Get
 // has the only message of a key.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (r *Reader) History(ctx context.Context, key []byte, p segments.Position) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		r.place, r.since = p, segments.Null[segments.Millis]{}
@@ -77,6 +79,8 @@ func (r *Reader) History(ctx context.Context, key []byte, p segments.Position) i
 }
 
 // MessagesOf yields those that Messages yields of a key. It looks them up in the key indexes.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (r *Reader) MessagesOf(ctx context.Context, key []byte) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		if r.options.View == Latest {

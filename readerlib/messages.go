@@ -19,6 +19,8 @@ import (
 // long as it is referenced; Clone makes a copy that does not.
 //
 // It reads up to 8 MiB of neighbouring blocks at a time, and the next ones ahead.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (r *Reader) Messages(ctx context.Context) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		for again := true; again; {

@@ -142,6 +142,8 @@ func (r *openRange) showsAll(rows *segments.Rows) bool {
 
 // blocks yields the decoded blocks that may have messages of v after p, in order.
 // Neighbouring blocks are read together.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (s *snapshot) blocks(ctx context.Context, v view, p segments.Position, cols segments.Columns) iter.Seq2[block, error] {
 	return func(yield func(block, error) bool) {
 		for r, err := range v.after(ctx, p) {
@@ -163,6 +165,8 @@ func (s *snapshot) blocks(ctx context.Context, v view, p segments.Position, cols
 }
 
 // scan decodes the blocks with these numbers.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Columns) iter.Seq2[block, error] {
 	return func(yield func(block, error) bool) {
 		if len(numbers) == 0 {
@@ -280,6 +284,8 @@ func (r *openRange) blockOf(row uint32) segments.Block {
 }
 
 // gather yields those of rows that the view has. None of rows is deleted.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (r *openRange) gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		for m, err := range r.File.Gather(ctx, rows) {

@@ -158,6 +158,8 @@ func (f *File) Scan(ctx context.Context, blocks []int, cols Columns) iter.Seq2[*
 }
 
 // scan is Scan. If wanted is not nil, other rows may lack their values, and are not checked. memory is that of gather.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roaring.Bitmap, memory *arena) iter.Seq2[*Rows, error] {
 	return func(yield func(*Rows, error) bool) {
 		if err := f.checkBlocks(blocks); err != nil {
@@ -267,6 +269,8 @@ func (f *File) MessagesOf(ctx context.Context, digests []Digest) iter.Seq2[Messa
 
 // Gather yields the rows numbered in rows, whole, in order. Blocks without a
 // wanted row are not fetched.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (f *File) Gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
 		for block, err := range f.gather(ctx, rows, All, nil) {
@@ -313,6 +317,8 @@ func (f *File) GatherBlocks(ctx context.Context, rows *roaring.Bitmap) iter.Seq2
 }
 
 // gather yields the blocks that have some of rows. If memory is not nil, each is decoded into it.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (f *File) gather(ctx context.Context, rows *roaring.Bitmap, cols Columns, memory *arena) iter.Seq2[*Rows, error] {
 	return func(yield func(*Rows, error) bool) {
 		if rows.IsEmpty() {

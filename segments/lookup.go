@@ -130,6 +130,7 @@ func (f *File) ScanPages(ctx context.Context, r DigestRange) iter.Seq2[IndexPage
 // pageReads has buffers that grow on demand, since many small indexes are scanned at once.
 var pageReads = sync.Pool{New: func() any { return new([]byte) }}
 
+//go:noinline // or each caller compiles the whole iterator again
 func (f *File) pagesIn(ctx context.Context, r DigestRange, most int64, allocate func(int64) []byte) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {
 		f, err := f.paged(ctx)

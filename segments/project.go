@@ -16,6 +16,8 @@ import (
 
 // Project is Scan for some columns. Of a segment with a column directory it reads only their buffers, and checks each against its
 // own checksum. It reads other segments as Scan does. An Excerpt is valid until the next one.
+//
+//go:noinline // or each caller compiles the whole iterator again
 func (f *File) Project(ctx context.Context, blocks []int, p Projection) iter.Seq2[*Excerpt, error] {
 	return func(yield func(*Excerpt, error) bool) {
 		if f.head.Directory.Bytes > 0 && len(blocks) > 0 {

@@ -29,13 +29,15 @@ type Rows struct {
 	batchIndex, batchSize []int32
 	kind                  []uint8
 	publish               []arrow.Timestamp
-	event                 *array.Timestamp
+	event                 []arrow.Timestamp
 	key, orderingKey      *array.Binary
-	txnMost, txnLeast     *array.Uint64
+	txnMost, txnLeast     []uint64
 	producer              *array.String
-	sequence              *array.Int64
-	epoch                 *array.Int32
+	sequence              []int64
+	epoch                 []int32
 	nanos                 []int32 // nil if the segment has no such column. It is not a part of batch
+
+	has struct{ event, txnMost, txnLeast, sequence, epoch validity }
 
 	changes []rowChange // nil if the block has no change list
 
@@ -49,6 +51,22 @@ type Rows struct {
 
 	shapes *shred.Shapes // only if it was read as Typed, and some values are shredded
 	picked []int         // the rows for which it was read; nil for all
+}
+
+// validity tells the nulls of a column of numbers. Arrow's arrays of numbers are generic, so as fields of Rows, Go would compile their
+// methods again in every package that uses it.
+type validity struct {
+	bitmap []byte // empty if no row is null
+	offset int
+	nulls  int
+}
+
+func validityOf(a arrow.Array) validity {
+	return validity{a.NullBitmapBytes(), a.Data().Offset(), a.NullN()}
+}
+
+func (v *validity) at(row int) bool {
+	return len(v.bitmap) == 0 || bitutil.BitIsSet(v.bitmap, v.offset+row)
 }
 
 // valueColumn is the number of the column with the values.
@@ -70,15 +88,17 @@ func newPickedRows(batch arrow.RecordBatch, cols Columns, picked []int) (*Rows, 
 		batchSize:   column(3).(*array.Int32).Values(),
 		kind:        column(4).(*array.Uint8).Values(),
 		key:         column(5).(*array.Binary),
-		txnMost:     column(6).(*array.Uint64),
-		txnLeast:    column(7).(*array.Uint64),
+		txnMost:     column(6).(*array.Uint64).Values(),
+		txnLeast:    column(7).(*array.Uint64).Values(),
 		publish:     column(8).(*array.Timestamp).Values(),
-		event:       column(9).(*array.Timestamp),
+		event:       column(9).(*array.Timestamp).Values(),
 		producer:    column(10).(*array.String),
-		sequence:    column(11).(*array.Int64),
-		epoch:       column(12).(*array.Int32),
+		sequence:    column(11).(*array.Int64).Values(),
+		epoch:       column(12).(*array.Int32).Values(),
 		orderingKey: column(13).(*array.Binary),
 	}
+	r.has.txnMost, r.has.txnLeast = validityOf(column(6)), validityOf(column(7))
+	r.has.event, r.has.sequence, r.has.epoch = validityOf(column(9)), validityOf(column(11)), validityOf(column(12))
 	if cols == Headers {
 		return r, nil
 	}
@@ -133,10 +153,10 @@ func (r *Rows) Key(i int) []byte { return bytesAt(r.key, i) }
 
 // Txn is the transaction of row i.
 func (r *Rows) Txn(i int) Null[TxnID] {
-	if r.txnMost.IsNull(i) {
+	if !r.has.txnMost.at(i) {
 		return Null[TxnID]{}
 	}
-	return Some(TxnID{Most: r.txnMost.Value(i), Least: r.txnLeast.Value(i)})
+	return Some(TxnID{Most: r.txnMost[i], Least: r.txnLeast[i]})
 }
 
 // PublishTime of row i.
@@ -144,10 +164,10 @@ func (r *Rows) PublishTime(i int) Millis { return Millis(r.publish[i]) }
 
 // EventTime of row i.
 func (r *Rows) EventTime(i int) Null[Millis] {
-	if r.event.IsNull(i) {
+	if !r.has.event.at(i) {
 		return Null[Millis]{}
 	}
-	return Some(Millis(r.event.Value(i)))
+	return Some(Millis(r.event[i]))
 }
 
 // EventNanos of row i.
@@ -175,11 +195,11 @@ func (r *Rows) fill(i int, m *Message) {
 	if r.producer.IsValid(i) {
 		m.Producer = Some(r.producer.Value(i))
 	}
-	if r.sequence.IsValid(i) {
-		m.Sequence = Some(r.sequence.Value(i))
+	if r.has.sequence.at(i) {
+		m.Sequence = Some(r.sequence[i])
 	}
-	if r.epoch.IsValid(i) {
-		m.Epoch = Some(r.epoch.Value(i))
+	if r.has.epoch.at(i) {
+		m.Epoch = Some(r.epoch[i])
 	}
 	if r.cols == Headers {
 		return
@@ -206,7 +226,7 @@ func (r *Rows) valueOf(i int) []byte {
 // Places returns the columns of the positions and the publish times, which the caller must not change, and whether a row has an event time.
 // Like Keys, it is for the packages of this module.
 func (r *Rows) Places() (ledgers, entries []int64, batchIndexes []int32, published []arrow.Timestamp, hasEventTimes bool) {
-	return r.ledger, r.entry, r.batchIndex, r.publish, r.event.NullN() < r.Len()
+	return r.ledger, r.entry, r.batchIndex, r.publish, r.has.event.nulls < r.Len()
 }
 
 // RecordBatch is the rows as a record batch of Schema. It shares the memory of r
@@ -376,9 +396,9 @@ func (r *Rows) check() error {
 // arePlain reports whether all rows are messages with values, each with an entry of its own in one ledger. That is true of most blocks.
 // It implies the rules, and can be told column by column.
 func (r *Rows) arePlain() bool {
-	n, withoutTxn := r.Len(), r.txnMost.NullN()
+	n, withoutTxn := r.Len(), r.has.txnMost.nulls
 	hasValues := r.cols == Headers || r.value.NullN() == 0 || r.shapes != nil && shred.HasAllRows(r.shapes)
-	if n == 0 || !hasValues || r.nanos != nil || withoutTxn != r.txnLeast.NullN() || withoutTxn%n != 0 || r.ledger[0] < 0 {
+	if n == 0 || !hasValues || r.nanos != nil || withoutTxn != r.has.txnLeast.nulls || withoutTxn%n != 0 || r.ledger[0] < 0 {
 		return false
 	}
 	if !areAll(r.kind, uint8(KindMessage)) || !areAll(r.batchIndex, -1) || !areAll(r.batchSize, 1) || !areAll(r.ledger, r.ledger[0]) {
@@ -401,7 +421,7 @@ func areAll[T uint8 | int32 | int64](numbers []T, value T) bool {
 
 // checkRow checks the rules of row i.
 func (r *Rows) checkRow(i int) error {
-	if r.txnMost.IsValid(i) != r.txnLeast.IsValid(i) {
+	if r.has.txnMost.at(i) != r.has.txnLeast.at(i) {
 		return fmt.Errorf("row %d has half a transaction", i)
 	}
 	var m Message // a literal with fields would be built beside it, and copied
