@@ -89,26 +89,63 @@ func (m *merger) valueOf(ctx context.Context, p *picked) ([]byte, error) {
 	return m.json.Merge(m.values[0], p.Value), nil
 }
 
+// need says that a chain has a donor.
+type need struct {
+	donor uint64
+	chain int
+}
+
 // read sets the values of the next chains, and at least of one.
+//
+// Each call decodes most blocks again, so it takes as many chains as it can. The donors of a chain mostly have the same members, and come to
+// little more than one row. Where they come to more, the last chains are left to the next call.
 func (m *merger) read(ctx context.Context) error {
-	type need struct {
-		donor uint64
-		chain int
-	}
+	const needBytes = 16
+	budget := m.policy.RangeBytes * int64(m.policy.Parallel)
 	var needs []need
 	count := 0
-	for left := m.policy.RangeBytes * int64(m.policy.Parallel); count < len(m.chains) && (left > 0 || count == 0); count++ {
+	for left := budget; count < len(m.chains) && (left > 0 || count == 0); count++ {
 		c := m.chains[count]
 		if count > 0 && !m.fold.wins(candidateOf(c.winner)) {
 			continue
 		}
+		var largest int64
 		for _, l := range m.fold.links[c.from:c.to] {
 			needs = append(needs, need{l.older.word(), count})
-			left -= m.fold.sources[l.older.place].rowBytes()
+			largest = max(largest, m.fold.sources[l.older.place].rowBytes())
 		}
+		left -= largest + needBytes*int64(c.to-c.from)
 	}
 	slices.SortFunc(needs, func(a, b need) int { return cmp.Compare(a.donor, b.donor) })
 
+	m.values = make([][]byte, count)
+	room := budget - needBytes*int64(len(needs))
+	for p, err := range messages(ctx, m.readsOf(needs), m.policy.Parallel, m.processMemory(), segments.Copies{}) {
+		if err != nil {
+			return err
+		}
+		chain, value := needs[0].chain, p.Value // a row is the donor of one winner only
+		needs = needs[1:]
+		if chain >= len(m.values) {
+			continue
+		}
+		held := m.values[chain]
+		if held != nil {
+			value = m.json.Merge(held, value)
+		}
+		m.values[chain] = append(held[:0], value...)
+		room -= int64(cap(m.values[chain]) - cap(held))
+		for last := len(m.values) - 1; room < 0 && last > 0; last-- {
+			room += int64(cap(m.values[last]))
+			m.values[last] = nil
+			m.values = m.values[:last]
+		}
+	}
+	return nil
+}
+
+// readsOf returns the reads of some donors.
+func (m *merger) readsOf(needs []need) (reads []read) {
 	rows := make([]*roaring.Bitmap, len(m.fold.sources))
 	for _, n := range needs {
 		donor := candidateOf(n.donor)
@@ -117,26 +154,12 @@ func (m *merger) read(ctx context.Context) error {
 		}
 		rows[donor.place].Add(donor.row)
 	}
-	var reads []read
 	for i, s := range m.fold.sources {
 		if rows[i] != nil {
 			reads = append(reads, s.reads(rows[i], m.policy.ReadBytes)...)
 		}
 	}
-
-	m.values = make([][]byte, count)
-	for p, err := range messages(ctx, reads, m.policy.Parallel, m.processMemory(), segments.Copies{}) {
-		if err != nil {
-			return err
-		}
-		held, value := &m.values[needs[0].chain], p.Value // a row is the donor of one winner only
-		needs = needs[1:]
-		if *held != nil {
-			value = m.json.Merge(*held, value)
-		}
-		*held = append((*held)[:0], value...)
-	}
-	return nil
+	return reads
 }
 
 // rowBytes is about what a row takes in memory.

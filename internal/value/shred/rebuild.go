@@ -133,13 +133,9 @@ func ParseShapes(stored []byte, rows int, columns []*Array) (*Shapes, error) {
 			return nil, errShapes
 		case code >= firstPiece:
 			last = int32(len(s.codes))
-			for ; code >= firstPiece && s.pieces[code-firstPiece].leaf != leafEnd; code = r.next(most) {
-				s.codes = append(s.codes, uint32(code-firstPiece))
-			}
-			if code < firstPiece {
+			if !s.addShape(&r, code) {
 				return nil, errShapes
 			}
-			s.codes = append(s.codes, uint32(code-firstPiece))
 		}
 		s.starts[row] = last
 	}
@@ -147,6 +143,29 @@ func ParseShapes(stored []byte, rows int, columns []*Array) (*Shapes, error) {
 		return nil, errShapes
 	}
 	return s, nil
+}
+
+// addShape reads the rest of a shape behind its first code, and reports whether that is whole.
+func (s *Shapes) addShape(r *numberReader, code uint64) bool {
+	pieces, codes, rest := s.pieces, s.codes, r.rest
+	for code-firstPiece < uint64(len(pieces)) {
+		if len(codes) == cap(codes) {
+			codes = slices.Grow(codes, min(len(rest)+1, 64+4*len(codes))) // each code takes a byte or more
+		}
+		codes = append(codes, uint32(code-firstPiece))
+		if pieces[code-firstPiece].leaf == leafEnd {
+			s.codes, r.rest = codes, rest
+			return true
+		}
+		if len(rest) > 0 && rest[0] < 0x80 {
+			code, rest = uint64(rest[0]), rest[1:]
+			continue
+		}
+		r.rest = rest
+		code = r.next(math.MaxInt32)
+		rest = r.rest
+	}
+	return false
 }
 
 func (r *numberReader) nextPiece(columns []*Array) (p storedPiece) {
