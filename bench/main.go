@@ -39,6 +39,7 @@ var benchmarks = []benchmark{
 	{"job", "from a file to a table against DuckDB and Polars, for each format and shape and for real rows; four rows to a key", 4_000_000, runJob, true},
 	{"job-options", "the load with deletes, drop, two key columns, event times, Debezium, exports, a history and fold=partial, against DuckDB", 1_500_000, runJobOptions, true},
 	{"job-updates", "80 updates of one key in a hundred against DuckLake", 4_000_000, runJobUpdates, true},
+	{"queries", "CPU time of DuckDB's queries after 50 updates of one row in a hundred, against a sorted file", 2_000_000, runQueries, true},
 	{"job-scale", "a load on one core and on two, and of a tenth of the rows", 4_000_000, runJobScale, true},
 	{"incremental", "a run over new rows for one key in a hundred against the first run", 200_000, runIncremental, false},
 	{"publish", "update a table after a run over new rows for one key in a hundred", 1_000_000, runPublish, false},

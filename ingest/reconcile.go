@@ -117,7 +117,8 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	if r.decision, err = settings.Decide(r.counts); err != nil || r.decision.IsDryRun {
 		return Result{}, err
 	}
-	if r.next, err = d.join.Differences(ctx); err != nil {
+	r.next, err = d.join.Differences(ctx)
+	if err != nil {
 		return Result{}, err
 	}
 	adding := Settings{Writer: settings.Writer, MaxMemory: s.MaxMemory}

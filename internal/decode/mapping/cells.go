@@ -60,15 +60,12 @@ func (t *Table) Find(p Path) (Cells, bool) {
 	return t.FindEach(func(int) Path { return p })
 }
 
-// FindEach is Find for a path that depends on the outline. It can be nil for some.
+// FindEach is Find for a path that depends on the outline.
 func (t *Table) FindEach(pathOf func(outline int) Path) (Cells, bool) {
 	o := t.Outlines()
 	cells := Cells{Leaves: make([]*shred.Leaf, len(o.All)), ofRow: o.OfRow}
 	for i := range o.All {
 		p := pathOf(i)
-		if p == nil {
-			continue
-		}
 		v, err := t.finder.find(objectOf(&o.All[i]), p, false)
 		if err != nil || v.isBase64 || t.hides(p) {
 			return cells, false
