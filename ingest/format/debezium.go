@@ -84,6 +84,15 @@ func (d *eventDecoder) decode(c *change) error {
 
 // interpret completes a change from the event that was parsed last.
 func (d *eventDecoder) interpret(c *change) error {
+	times := d.event.times()
+	if d.isUnwrapped {
+		times = d.event.added.times()
+	}
+	return d.interpretAt(c, &times)
+}
+
+// interpretAt is interpret for an event whose times are known.
+func (d *eventDecoder) interpretAt(c *change, times *eventTimes) error {
 	e := &d.event
 	c.message.Key, c.message.Value = e.key, nil
 	c.wrapper = e.wrapper
@@ -91,19 +100,15 @@ func (d *eventDecoder) interpret(c *change) error {
 	case e.isNull:
 		return d.tombstone(c)
 	case d.isUnwrapped:
-		return d.unwrappedRow(c)
+		return d.unwrappedRow(c, times)
 	}
-	setTimes(&c.message, e.Time, e.Source.Time)
-	refineEventTime(&c.message, e.Source.Time, e.Source.Micros, e.Source.Nanos)
-	c.order, c.table = e.order(), e.table
+	c.table, c.event = e.table, eventKindOf(e.Op, e.Source.Snapshot)
 	c.columns = e.columnRule(c.table)
-	if e.Source.Time != nil {
-		c.changedAt = *e.Source.Time
-	}
-	c.event = eventKindOf(e.Op, e.Source.Snapshot)
 	isOfPostgres := e.Source.Connector == nil || string(e.Source.Connector) == `"postgresql"`
+	c.order = times.order()
+	c.setTimes(times)
 	if isOfPostgres {
-		c.identify(e.Op, e.Source.LSN)
+		c.identify(e.Op, times.lsn)
 	}
 	switch e.Op {
 	case "c", "r", "u":
@@ -139,10 +144,10 @@ func (d *eventDecoder) interpret(c *change) error {
 
 // identify gives the message of a streamed event its change id. Only the LSN of Postgres is known to tell one change from another,
 // and to stay the same when an event is sent again.
-func (c *change) identify(op string, lsn jsontext.Value) {
+func (c *change) identify(op string, lsn int64) {
 	isStreamed := c.event == StreamedEvent || op == "t"
-	if n := wholeNumber(lsn); isStreamed && n != 0 {
-		c.message.Change = segments.ChangeID{Time: c.changedAt, LSN: n}
+	if isStreamed && lsn != 0 {
+		c.message.Change = segments.ChangeID{Time: c.changedAt, LSN: lsn}
 	}
 }
 
@@ -162,21 +167,17 @@ func (d *eventDecoder) tombstone(c *change) error {
 
 // unwrappedRow decodes a row that the transform ExtractNewRecordState took out of its event. The row keeps the
 // members that the transform has added.
-func (d *eventDecoder) unwrappedRow(c *change) error {
+func (d *eventDecoder) unwrappedRow(c *change, times *eventTimes) error {
 	row, added := d.event.payload, &d.event.added
 	if added.PlainOp != nil && added.Source.Kind() == '{' {
 		return option.Errorf("it is a whole change event; leave out {unwrapped}")
 	}
-	setTimes(&c.message, added.Time, added.SourceTime)
-	refineEventTime(&c.message, added.SourceTime, added.SourceMicros, added.SourceNanos)
 	c.marksDeletes = added.Deleted != nil
 	c.addedTable = added.tableName()
-	if added.SourceTime != nil {
-		c.changedAt = *added.SourceTime
-	}
 	op := string(bytes.Trim(added.Op, `"`))
 	c.event = eventKindOf(op, added.Snapshot)
-	c.identify(op, added.lsn())
+	c.setTimes(times)
+	c.identify(op, times.lsn)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)
 	}
@@ -306,16 +307,6 @@ func rowText(row jsontext.Value) ([]byte, error) {
 		return jsontext.AppendUnquote(nil, row)
 	}
 	return nil, errors.New("a row is an object")
-}
-
-// setTimes gives a message the times of its event. A publish time that the record has stays.
-func setTimes(m *segments.Message, publish, event *segments.Millis) {
-	if m.PublishTime == Untimed && publish != nil {
-		m.PublishTime = *publish
-	}
-	if event != nil {
-		m.SetEventTime(segments.Instant{Millis: *event})
-	}
 }
 
 // isHeartbeat reports whether an event says only that the connector is alive.

@@ -250,15 +250,6 @@ func (p *eventParser) unmarshalValue(written []byte) (err error) {
 	return nil
 }
 
-// order is Record.Order of the event.
-func (e *envelope) order() [2]int64 {
-	made := wholeNumber(e.Nanos)
-	if made == 0 && e.Time != nil {
-		made = int64(*e.Time) * 1e6
-	}
-	return [2]int64{made, cmp.Or(wholeNumber(e.Source.LSN), wholeNumber(e.Source.Pos))}
-}
-
 // wholeNumber returns the nearest int64 to a whole number, and 0 for any other JSON.
 func wholeNumber(v jsontext.Value) int64 {
 	n, ok := jsonscan.Natural(v)

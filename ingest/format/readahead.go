@@ -124,7 +124,7 @@ func (a *readAhead) readChunk() {
 	}
 	c, rec := a.spare[len(a.spare)-1], &a.last.Record
 	c.memory.Reset()
-	clear(c.records)
+	earlier := c.records
 	c.records, a.read = c.records[:0], a.read+1
 	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords>>max(0, 4-a.read); {
 		a.err = a.in.Next(rec)
@@ -138,6 +138,7 @@ func (a *readAhead) readChunk() {
 		*own = *rec
 		own.Text, own.Messages, own.Former = c.memory.Bytes.Clone(rec.Text), c.memory.Clone(rec.Messages), c.memory.Clone(rec.Former)
 	}
+	clear(earlier[min(len(c.records), len(earlier)):]) // they may point to large values
 	if len(c.records) == 0 {
 		return
 	}

@@ -15,10 +15,11 @@ type worker struct {
 	schemas   *schemas      // nil without Avro and Protobuf
 	events    *eventDecoder // nil without change events
 
-	selection schema.Selection
-	sorter    keySorter
-	memory    arena.Of[byte]
-	size      int // of the results
+	avro   *avroEvents // nil unless the values are whole events with schemas
+	sorter keySorter
+	notes  Record // takes what schemas says about a message
+	memory arena.Of[byte]
+	size   int // of the results
 }
 
 // decoded is what a worker has made of a record with one message.
@@ -42,7 +43,9 @@ func newWorker(s *Settings) *worker {
 	}
 	if s.HasEvents() {
 		w.events = newEventDecoder(s)
-		w.selection.Paths = valuePaths(s)
+	}
+	if s.Schemas != nil && s.HasEvents() && !s.Unwrapped {
+		w.avro = newAvroEvents(s)
 	}
 	return w
 }
@@ -81,23 +84,21 @@ func (w *worker) keep(b []byte) []byte {
 
 // withSchema decodes a message of Avro or Protobuf.
 func (w *worker) withSchema(d *decoded) bool {
-	var rec Record
-	m := &d.message
+	rec, m := &w.notes, &d.message
+	rec.Types, rec.IsRevised, record.NotesOf(rec).HasTypedKeys = nil, false, false
 	w.schemas.json.made = w.schemas.json.made[:0]
 	header := takeHeader(m, schema.ValueHeader)
-	if w.schemas.decodeKey(&rec, m) != nil {
+	if w.schemas.decodeKey(rec, m) != nil {
 		return false
 	}
-	// Of an event in Avro, only the members that the parser needs are written as JSON.
-	if e := w.events; e != nil && !e.isUnwrapped && header == nil && len(m.Value) > 0 {
-		v, ok := w.schemas.reader.Select(m.Value, &w.selection)
-		if ok && e.parseKey(m.Key) == nil && e.takeMembers(w.selection.Values) {
+	if e := w.events; w.avro != nil && header == nil && len(m.Value) > 0 && e.parseKey(m.Key) == nil {
+		if v, times, ok := w.avro.parse(&e.eventParser, &w.schemas.reader, m.Value); ok {
 			d.types, d.isRevised = v.Types, d.isRevised || rec.IsRevised || v.IsRevised
-			return e.interpret(&d.change) == nil
+			return e.interpretAt(&d.change, &times) == nil
 		}
 	}
-	err := w.schemas.decodeValue(&rec, m, header)
-	d.types, d.isRevised, d.hasTypedKey = rec.Types, d.isRevised || rec.IsRevised, record.NotesOf(&rec).HasTypedKeys
+	err := w.schemas.decodeValue(rec, m, header)
+	d.types, d.isRevised, d.hasTypedKey = rec.Types, d.isRevised || rec.IsRevised, record.NotesOf(rec).HasTypedKeys
 	return err == nil && (w.events == nil || w.events.decode(&d.change) == nil)
 }
 

@@ -35,13 +35,47 @@ type Selection struct {
 	Paths  [][]string // must not change; none is the beginning of another one
 	Values [][]byte   // the JSON at each path in the last value, or nil
 
+	// The last SignedPaths of the paths get no JSON. Values of one schema with the same Signature have the same at all of them.
+	// The NumberPaths before those get none either. They must be null or missing, which Numbers has as -1, or natural numbers. These fields
+	// are for the packages of this module.
+	NumberPaths, SignedPaths int
+	Numbers                  []int64 // by path
+	Signature                []byte
+
 	plans map[*avroType][]selected
+	last  struct {
+		root *avroType
+		plan []selected
+	}
 }
 
-// selected says what becomes of a field.
+// use says what becomes of a field.
+type use uint8
+
+const (
+	skipped use = iota
+	asJSON
+	asNumber
+	signed
+	entered // paths go through it
+)
+
+func (s *Selection) useOf(path int) use {
+	switch {
+	case path >= len(s.Paths)-s.SignedPaths:
+		return signed
+	case path >= len(s.Paths)-s.SignedPaths-s.NumberPaths:
+		return asNumber
+	}
+	return asJSON
+}
+
+// selected is the plan for a field.
 type selected struct {
-	path   int        // its index, or -1
-	record *avroType  // if paths go through it
+	typ    *avroType
+	use    use
+	path   int        // its index
+	record *avroType  // if it is entered
 	inner  []selected // for the fields of that
 }
 
@@ -57,19 +91,33 @@ func (r *Reader) Select(data []byte, s *Selection) (Decoded, bool) {
 	if !ok || r.Style.BytesByContent { // then names depend on values
 		return Decoded{}, false
 	}
-	if s.plans == nil {
-		s.plans, s.Values = make(map[*avroType][]selected), make([][]byte, len(s.Paths))
-	}
-	plan, ok := s.plans[avro.root]
-	if !ok {
-		plan = s.plan(avro.root, nil)
-		s.plans[avro.root] = plan
-	}
+	plan := s.planOf(avro.root)
 	clear(s.Values)
-	r.value = newWriter(r.Style, r.value.out)
+	for i := range s.Numbers {
+		s.Numbers[i] = -1
+	}
+	s.Signature = s.Signature[:0]
+	r.value.reset(&r.Style)
 	in := avroReader{writer: &r.value, data: data}
-	in.selected(avro.root, plan, s.Values)
-	return Decoded{Types: avro.typesIn(r.Style), IsRevised: in.isRevised}, plan != nil && len(in.data) == 0 && in.fits(0)
+	in.selected(avro.root, plan, s)
+	return Decoded{Types: avro.typesIn(&r.Style), IsRevised: in.isRevised}, plan != nil && len(in.data) == 0 && in.fits(0)
+}
+
+// planOf returns the plan for the values of a schema, or nil.
+func (s *Selection) planOf(root *avroType) []selected {
+	if s.last.root == root {
+		return s.last.plan
+	}
+	if s.plans == nil {
+		s.plans, s.Values, s.Numbers = make(map[*avroType][]selected), make([][]byte, len(s.Paths)), make([]int64, len(s.Paths)-s.SignedPaths)
+	}
+	plan, ok := s.plans[root]
+	if !ok {
+		plan = s.plan(root, nil)
+		s.plans[root] = plan
+	}
+	s.last.root, s.last.plan = root, plan
+	return plan
 }
 
 // plan returns what becomes of the fields of a type at a path, or nil if a path goes through what is no record.
@@ -81,12 +129,13 @@ func (s *Selection) plan(t *avroType, outer []string) []selected {
 	for i, f := range t.fields {
 		path := append(slices.Clip(outer), f.name)
 		at := slices.IndexFunc(s.Paths, func(p []string) bool { return slices.Equal(p[:min(len(p), len(path))], path) })
-		switch plan[i].path = -1; {
+		plan[i].typ = f.typ
+		switch {
 		case at < 0, f.isBytes: // which has another name
 		case len(s.Paths[at]) == len(path):
-			plan[i].path = at
+			plan[i].path, plan[i].use = at, s.useOf(at)
 		default:
-			plan[i].record = f.typ.nonNull()
+			plan[i].record, plan[i].use = f.typ.nonNull(), entered
 			if plan[i].inner = s.plan(plan[i].record, path); plan[i].inner == nil {
 				return nil
 			}
@@ -95,25 +144,67 @@ func (s *Selection) plan(t *avroType, outer []string) []selected {
 	return plan
 }
 
-// selected reads a record by its plan.
-func (r *avroReader) selected(t *avroType, plan []selected, values [][]byte) {
+// selected reads a record by its plan. Most fields of an envelope are longs and short strings, so the loop reads those by itself.
+func (r *avroReader) selected(t *avroType, plan []selected, s *Selection) {
 	r.open('{')
 	r.passNames(t)
+	data, textBytes := r.data, 0
 	for i := range plan {
-		typ, path := r.chosen(t.fields[i].typ), plan[i].path
+		field, begin := &plan[i], data
+		typ := field.typ
+		if len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(typ.branches) {
+			typ, data = typ.branches[data[0]>>1], data[1:]
+		}
 		switch {
-		case path >= 0:
-			from := len(r.out)
-			r.value(typ)
-			values[path] = r.out[from:]
+		case field.use == asJSON, field.use == entered:
+			r.data = begin
+			r.selectedField(field, s)
+			data = r.data
 		case typ.scalar == avroNull:
-		case typ == plan[i].record:
-			r.selected(typ, plan[i].inner, values)
+		case typ.scalar == avroLong:
+			n, length := varint(data)
+			if length <= 0 || (field.use == asNumber && (n < 0 || typ.time.append != nil)) {
+				r.fail("a number is unusual")
+				return
+			}
+			if field.use == asNumber {
+				s.Numbers[field.path] = n
+			}
+			data = data[length:]
+		case field.use == asNumber:
+			r.fail("a number is of another type")
+			return
+		case typ.scalar == avroString && len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(data):
+			textBytes += int(data[0] >> 1)
+			data = data[1+data[0]>>1:]
 		default:
-			r.skip(typ)
+			r.data = begin
+			r.skip(r.chosen(field.typ))
+			data = r.data
+		}
+		if field.use == signed {
+			s.Signature = append(s.Signature, begin[:len(begin)-len(data)]...)
 		}
 	}
+	r.data = data
+	r.MaxBytes -= int64(escapedBytes * textBytes)
 	r.close('}')
+}
+
+// selectedField reads a field that becomes JSON, or that paths go through.
+func (r *avroReader) selectedField(field *selected, s *Selection) {
+	switch typ := r.chosen(field.typ); {
+	case field.use == asJSON:
+		from := len(r.out)
+		r.value(typ)
+		s.Values[field.path] = r.out[from:]
+	case typ == field.record:
+		s.Signature = append(s.Signature, '{')
+		r.selected(typ, field.inner, s)
+	default:
+		s.Signature = append(s.Signature, 'n')
+		r.skip(typ)
+	}
 }
 
 // passNames begins a record whose names are not written. What is left out counts against MaxBytes with the most that it can be, so no value

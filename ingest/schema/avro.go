@@ -34,15 +34,15 @@ func (d *avroDecoder) decode(w *writer, data []byte, _ []int) *declared.Type {
 	// For the schema "bytes", Confluent's serializers write the bytes without their length.
 	if size, n := binary.Varint(data); d.isRegistered && d.root.kind == "bytes" && (n <= 0 || size != int64(len(data)-n)) {
 		r.annotated(d.root, data)
-		return d.typesIn(w.Style)
+		return d.typesIn(&w.Style)
 	}
 	if r.value(d.root); len(r.data) > 0 {
 		w.fail("%d bytes are left", len(r.data))
 	}
-	return d.typesIn(w.Style)
+	return d.typesIn(&w.Style)
 }
 
-func (d *avroDecoder) typesIn(s Style) *declared.Type {
+func (d *avroDecoder) typesIn(s *Style) *declared.Type {
 	if s.IsFormer {
 		return &d.formerTypes
 	}
@@ -233,12 +233,16 @@ func (r *avroReader) record(t *avroType) {
 	r.open('{')
 	for i := 0; i < len(t.fields) && r.err == nil; i++ {
 		f := &t.fields[i]
-		if f.isBytes || r.BytesByContent {
+		if f.isBytes || (r.BytesByContent && f.typ.scalar == avroOther) {
 			r.write(f.member, func() { r.value(f.typ) })
 			continue
 		}
 		r.out = append(r.out, f.lead...)
-		r.value(f.typ)
+		if f.typ.branches != nil && f.typ.tags == nil {
+			r.value(r.chosenBranch(f.typ))
+		} else {
+			r.value(f.typ)
+		}
 	}
 	r.close('}')
 }

@@ -56,7 +56,8 @@ func (t *avroType) defaultOf(value any) []byte {
 	if value == nil || !fits {
 		return nil
 	}
-	w := newWriter(Style{}, nil)
+	var w writer
+	w.reset(&Style{})
 	r := avroReader{writer: &w, data: data}
 	if r.value(t); w.err != nil {
 		return nil

@@ -54,7 +54,7 @@ type Decoded struct {
 
 // Value decodes a value. The header is its ValueHeader, or nil. The error is ErrData if the value is at fault.
 func (r *Reader) Value(data, header []byte) (Decoded, error) {
-	r.value = newWriter(r.Style, r.value.out)
+	r.value.reset(&r.Style)
 	d, err := r.decode(&r.value, data, header)
 	if r.Style.BytesByContent {
 		d.Bare = nil
@@ -64,7 +64,8 @@ func (r *Reader) Value(data, header []byte) (Decoded, error) {
 
 // Key decodes a key, if it has a schema. The header is its KeyHeader, and value that of its message; both may be nil.
 func (r *Reader) Key(data, header, value []byte) (d Decoded, err error) {
-	r.key = newWriter(r.Style.keyStyle(), r.key.out)
+	style := r.Style.keyStyle()
+	r.key.reset(&style)
 	id, _, _ := readID(data)
 	switch {
 	case r.Decoder.file != nil:

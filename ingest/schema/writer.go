@@ -56,9 +56,11 @@ type writer struct {
 	isRevised bool   // see Decoded.IsRevised
 }
 
-func newWriter(s Style, out []byte) writer {
-	s.MaxBytes = cmp.Or(s.MaxBytes, limits.LineBytes)
-	return writer{Style: s, out: out[:0], base64At: -1}
+// reset begins the next key or value in the same memory.
+func (w *writer) reset(s *Style) {
+	w.Style = *s
+	w.MaxBytes = cmp.Or(s.MaxBytes, limits.LineBytes)
+	w.out, w.err, w.depth, w.base64At, w.bare, w.isRevised = w.out[:0], nil, 0, -1, nil, false
 }
 
 // fail says that the data is wrong.

@@ -1,0 +1,111 @@
+package format
+
+import (
+	"bytes"
+	"encoding/json/jsontext"
+
+	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// avroEvents parses whole change events in Avro without the JSON of their envelopes. The numbers stay numbers. The texts, such as the op and the
+// table, repeat in a few combinations. So they are parsed once, and recognized by their bytes after that.
+type avroEvents struct {
+	rows    schema.Selection // of each event
+	members schema.Selection // of one with new texts; see eventParser.takeMembers
+	known   []envelopeTexts
+}
+
+// envelopeTexts is one combination of texts.
+type envelopeTexts struct {
+	types     *declared.Type
+	signature []byte // see schema.Selection
+
+	op                  string
+	snapshot, connector jsontext.Value
+	table               *table
+}
+
+// The paths of avroEvents.rows. Those of the texts follow.
+const (
+	avroBefore = iota
+	avroAfter
+	avroMade
+	avroMadeNanos
+	avroChanged
+	avroMicros
+	avroNanos
+	avroLSN
+	avroPos
+	avroTexts
+)
+
+func newAvroEvents(s *Settings) *avroEvents {
+	a := new(avroEvents)
+	a.members.Paths = valuePaths(s)
+	a.rows.Paths = [][]string{
+		avroBefore: {"before"}, avroAfter: {"after"}, avroMade: {"ts_ms"}, avroMadeNanos: {"ts_ns"}, avroChanged: {"source", "ts_ms"},
+		avroMicros: {"source", "ts_us"}, avroNanos: {"source", "ts_ns"}, avroLSN: {"source", "lsn"}, avroPos: {"source", "pos"},
+		{"op"}, {"source", "snapshot"}, {"source", "connector"}, {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
+	}
+	if s.Key == "" { // only a key is taken from the old row, and no field has this name
+		a.rows.Paths[avroBefore] = []string{""}
+	}
+	a.rows.NumberPaths, a.rows.SignedPaths = avroTexts-avroMade, len(a.rows.Paths)-avroTexts
+	return a
+}
+
+// parse completes the event of a parser, which has its key, and returns its times. It reports false for an unusual or wrong value.
+func (a *avroEvents) parse(p *eventParser, reader *schema.Reader, value []byte) (_ schema.Decoded, _ eventTimes, ok bool) {
+	decoded, ok := reader.Select(value, &a.rows)
+	if !ok {
+		return decoded, eventTimes{}, false
+	}
+	e, texts := &p.event, a.textsOf(decoded.Types)
+	if texts == nil {
+		decoded, ok = reader.Select(value, &a.members)
+		if !ok || !p.takeMembers(a.members.Values) {
+			return decoded, eventTimes{}, false
+		}
+		a.remember(decoded.Types, e)
+		return decoded, e.times(), true
+	}
+	e.Op, e.Source.Snapshot, e.Source.Connector, e.table = texts.op, texts.snapshot, texts.connector, texts.table
+	e.Before, e.After = a.rows.Values[avroBefore], a.rows.Values[avroAfter]
+	hasRow := len(e.After) > 0 && e.After[0] != 'n'
+	return decoded, a.times(), hasRow || e.Op == "d" // other members tell what an event without a row means
+}
+
+// textsOf returns the texts of the event that was selected last, or nil if they are new.
+func (a *avroEvents) textsOf(types *declared.Type) *envelopeTexts {
+	for i := range a.known {
+		if t := &a.known[i]; t.types == types && bytes.Equal(t.signature, a.rows.Signature) {
+			return t
+		}
+	}
+	return nil
+}
+
+func (a *avroEvents) remember(types *declared.Type, e *event) {
+	const mostKnown = 32
+	if len(a.known) == mostKnown {
+		a.known = a.known[:0]
+	}
+	a.known = append(a.known, envelopeTexts{
+		types: types, signature: bytes.Clone(a.rows.Signature),
+		op: e.Op, snapshot: bytes.Clone(e.Source.Snapshot), connector: bytes.Clone(e.Source.Connector), table: e.table,
+	})
+}
+
+// times is envelope.times for the event that was selected last.
+func (a *avroEvents) times() eventTimes {
+	n := a.rows.Numbers
+	millis := func(path int) segments.Null[segments.Millis] {
+		return segments.Null[segments.Millis]{V: segments.Millis(max(n[path], 0)), Valid: n[path] >= 0}
+	}
+	return eventTimes{
+		made: millis(avroMade), changed: millis(avroChanged), micros: n[avroMicros], nanos: n[avroNanos],
+		madeNanos: max(n[avroMadeNanos], 0), lsn: max(n[avroLSN], 0), pos: max(n[avroPos], 0),
+	}
+}
