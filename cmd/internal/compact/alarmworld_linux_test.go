@@ -117,7 +117,7 @@ func (w *alarmWorld) run(line string) (code program.Code, out, log string) {
 
 // listed returns the problems that status shows, and the rows of the topic.
 func (w *alarmWorld) listed() (problems []health.Problem, rows int) {
-	code, out, log := w.run("compact status --check --sync " + w.path("sync.yaml"))
+	code, out, _ := w.run("compact status --check --sync " + w.path("sync.yaml"))
 	for line := range strings.Lines(out) {
 		var st struct {
 			Topic    string
@@ -128,12 +128,6 @@ func (w *alarmWorld) listed() (problems []health.Problem, rows int) {
 		problems = append(problems, health.Own(st.Problems)...)
 		if st.Topic == w.source.topic {
 			rows = st.Rows
-		}
-	}
-	for line := range strings.Lines(log) {
-		var warning struct{ Subject, Remedy string }
-		if json.Unmarshal([]byte(line), &warning) == nil && warning.Subject != "" {
-			problems = append(problems, health.Problem{Subject: health.Subject{File: warning.Subject}, Command: strings.Split(warning.Remedy, "`")[1]})
 		}
 	}
 	if (code != program.Done) != (len(problems) > 0) {

@@ -212,15 +212,15 @@ func TestOnlyTheLastReaderOfASlotCanDropIt(t *testing.T) {
 
 // followAdvice runs the command that the status of a store prints about a slot, and the one that an error of it names.
 func (w *slotWorld) followAdvice(advice *regexp.Regexp, store string) {
-	_, _, log := w.run("compact status --store " + w.path(store))
-	if command := advice.FindString(log); command != "" {
+	_, out, _ := w.run("compact status --store " + w.path(store))
+	if command := advice.FindString(out); command != "" {
 		command = os.ExpandEnv(strings.NewReplacer(`\"`, "", "'", "").Replace(command))
 		if code, _, log := w.run(command); code != program.Done {
 			w.expect(log, "--leave")
 			w.succeed("%s --leave", command)
 		}
 	}
-	if _, _, log = w.run("compact status --store " + w.path(store)); advice.MatchString(log) {
+	if _, out, _ = w.run("compact status --store " + w.path(store)); advice.MatchString(out) {
 		w.fail("the slot is still listed")
 	}
 }

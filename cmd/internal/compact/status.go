@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -56,6 +55,14 @@ type topicStatus struct {
 	Tables []query.Table `json:"tables,omitempty"`
 
 	messages int64
+}
+
+// otherStatus is the answer of status for a problem that belongs to no topic. Its fields are those of a topic, so a script that looks at
+// the health or the problems of each answer finds it.
+type otherStatus struct {
+	Health   string           `json:"health"`
+	Advice   string           `json:"advice"`
+	Problems []health.Problem `json:"problems"`
 }
 
 // tierStatus has the totals of the segments of a tier.
@@ -289,13 +296,12 @@ func printStatuses(s *program.Session, all []*topicStatus, others []health.Probl
 		}
 	}
 	for _, p := range others {
-		if isBrief {
-			fmt.Fprintln(s.Out)
-			printProblem(s.Out, p.Name(), p)
+		if s.JSON() {
+			err = cmp.Or(err, s.Out.JSON(otherStatus{p.Kind, p.Advice(), []health.Problem{p}}))
 			continue
 		}
-		err = cmp.Or(err, s.Out.Flush())
-		s.Log.Warn(strings.ToLower(p.Title[:1])+p.Title[1:], "subject", p.Name(), "reason", p.Summary, "remedy", "run `"+p.Command+"`")
+		fmt.Fprintln(s.Out)
+		printProblem(s.Out, p.Name(), p)
 	}
 	return cmp.Or(err, s.Out.Flush())
 }
