@@ -452,8 +452,12 @@ func (t *task) noteLag() {
 		return
 	}
 	r.Health, r.Doubts = t.health(from)
-	if t.seen != nil && t.match != nil && r.HistoryOf == "" {
+	switch {
+	case t.seen == nil, r.HistoryOf != "":
+	case t.match != nil:
 		board.Uses(r.Topic, r.Source, t.hold())
+	case t.sourceErr != nil: // its address may be wrong
+		board.Needs(r.Topic, r.Source, lag.HoldIn(t.seen).ID)
 	}
 	if !t.published.IsZero() {
 		board.Published(r.Topic, t.published)

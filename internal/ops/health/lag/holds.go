@@ -50,14 +50,8 @@ func HoldIn(m *manifest.Manifest) Hold {
 func (b *Board) Uses(topic, from string, h Hold) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, isOwn := b.sources[pair{topic, from}]
-	if !isOwn {
+	if !b.setHold(pair{topic, from}, h.ID) {
 		return
-	}
-	if s.Hold != h.ID {
-		s.Hold = h.ID
-		b.sources[pair{topic, from}] = s
-		b.hasNews = true
 	}
 	known, isKnown := b.holds[h.ID]
 	h.FormerID = cmp.Or(h.FormerID, known.FormerID)
@@ -65,6 +59,24 @@ func (b *Board) Uses(topic, from string, h Hold) {
 		b.holds[h.ID] = h
 		b.hasNews = true
 	}
+}
+
+// Needs is Uses for a topic whose source has not answered. The hold stays in use, and keeps the address at which it was last found.
+func (b *Board) Needs(topic, from, id string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.setHold(pair{topic, from}, id)
+}
+
+// setHold reports whether the board has the source.
+func (b *Board) setHold(p pair, id string) bool {
+	s, isOwn := b.sources[p]
+	if isOwn && s.Hold != id {
+		s.Hold = id
+		b.sources[p] = s
+		b.hasNews = true
+	}
+	return isOwn
 }
 
 // Holds has holds by their IDs. One that pg_upgrade has moved is there under both.
