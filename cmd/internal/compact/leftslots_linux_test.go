@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 )
@@ -60,4 +61,20 @@ func TestAMistakeInAnAddressDoesNotAdviseToDropTheSlot(t *testing.T) {
 			w.ahead += 5 * time.Hour
 		}
 	}
+}
+
+func TestTheAdviceDoesNotDropASlotThatAnImportByHandShares(t *testing.T) {
+	w := newSlotWorld(t)
+	w.db.Query("insert into b values (1)")
+	w.syncSources(fileSource, slotSource)
+	w.succeed("compact ingest hand --create --from %s --publication lake --slot s --table public.b --store %s", w.db.Address(), w.path("store"))
+	w.syncSources(fileSource)
+	command := fmt.Sprintf("compact unsubscribe --slot s --from %s --store %s", w.db.Address(), w.path("store"))
+	if code, _, log := w.run(command); code != program.Usage || !strings.Contains(log, `hand\"`) {
+		w.fail("the command has not refused, or not named the topic")
+	}
+	w.hasSlots(w.db, "1")
+	w.succeed("compact delete hand --store %s", w.path("store"))
+	w.succeed("%s", command)
+	w.hasSlots(w.db, "0")
 }

@@ -317,8 +317,11 @@ func (c *cycle) takes(s *spec, topic string) bool {
 	return c.Shard.has(cmp.Or(s.Group, topic)) && (c.Only == "" || c.Only == topic)
 }
 
+// marksFolder has the marks of all topics, by the kind of their tables.
+const marksFolder = "sync/"
+
 func (c *cycle) markFolder(topic string) string {
-	return path.Join("sync", string(cmp.Or(c.Jobs.Tables.Kind, manifest.PlaceDelta)), manifest.EscapeName(topic)) + "/"
+	return path.Join(marksFolder, string(cmp.Or(c.Jobs.Tables.Kind, manifest.PlaceDelta)), manifest.EscapeName(topic)) + "/"
 }
 
 // list reads what the store knows of all topics. The lag is still being read when it returns; see board.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -50,11 +51,15 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 			return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
 				WithHint("nothing was removed. Give the address of that server, or add --leave if it is gone")
 		}
+		const hint = "nothing was removed. Add --leave to stop listing it. If you are sure that nothing reads it, run the command again after that"
 		if reason := hs.whyForeign(meant[at], found); reason != "" {
-			return source.Usagef("%s is not this store's to remove, because %s", found.Name, reason).
-				WithHint("nothing was removed. Add --leave to stop listing it. If you are sure that nothing reads it, run the command again after that")
+			return source.Usagef("%s is not this store's to remove, because %s", found.Name, reason).WithHint(hint)
 		}
-		return nil
+		other, err := hs.readerByHand(ctx, known, h, topic)
+		if other != "" {
+			return source.Usagef("%s has the position of the topic %q, which no sync fills, so another import may need it", found.Name, other).WithHint(hint)
+		}
+		return err
 	}
 	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: hs.Store}, approve)
 	isGone := errors.Is(err, source.ErrMissing)
@@ -83,6 +88,36 @@ func (hs Holds) whyForeign(h lag.Hold, found source.Slot) string {
 		return "something else has read it since this store has"
 	}
 	return ""
+}
+
+// readerByHand returns a topic that has its position in a hold although no sync has ever filled it, or "". The reports know nothing of
+// such a topic, so they call its hold abandoned when the last sync leaves it. The topic that the user has named does not count.
+func (hs Holds) readerByHand(ctx context.Context, known lag.Holds, h lag.Hold, named string) (string, error) {
+	all, err := listMarks(ctx, hs.Store, marksFolder)
+	if err != nil {
+		return "", err
+	}
+	isSynced := make(map[string]bool) // by the escaped name
+	for folder := range all {
+		isSynced[path.Base(folder)] = true
+	}
+	job := source.NewJob(source.Options{}, source.Env{Store: hs.Store})
+	for topic, err := range manifest.Names(ctx, hs.Store) {
+		if err != nil {
+			return "", err
+		}
+		if topic == named || isSynced[manifest.EscapeName(topic)] {
+			continue
+		}
+		m, err := job.LatestOf(ctx, topic)
+		if err != nil {
+			return "", fmt.Errorf("find out whether topic %q needs %s: %w", topic, h.Name, err)
+		}
+		if m != nil && known[lag.HoldIn(m).ID].ID == h.ID {
+			return topic, nil
+		}
+	}
+	return "", nil
 }
 
 // isSubscriptionOf reports whether a hold is a subscription of a topic, or of the topic for one of its partitions.
