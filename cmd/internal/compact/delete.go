@@ -152,6 +152,9 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic) (deleted, erro
 	} else if err != nil {
 		return answer, err
 	}
+	for _, h := range d.reports.HoldsOf(t.Name()) { // an edit may have given the topic another slot, or none
+		d.holds[h.ID] = h
+	}
 	if m, err := t.Recent(ctx); err == nil {
 		if h, isRecorded := d.holdOf(m); isRecorded {
 			d.holds[h.ID] = h
@@ -194,6 +197,7 @@ func (d *deletion) releaseHolds(ctx context.Context) error {
 	}
 	holds := holdsOf(d.s, d.store)
 	holds.Addresses = addressesOf(ctx, d.s)
+	var failures program.Failures // a former server that is gone must not keep the slot of the current one
 	for _, id := range slices.Sorted(maps.Keys(d.holds)) {
 		h := d.holds[id]
 		if topics := readers[id]; len(topics) > 0 {
@@ -208,7 +212,7 @@ func (d *deletion) releaseHolds(ctx context.Context) error {
 		isRemoved, stays, err := holds.Retire(ctx, h)
 		switch {
 		case err != nil:
-			return program.Usagef("the topics are deleted, but %s stays: %w", describeHold(h), err).WithHint("run %s", p.Command)
+			failures.Add(program.Usagef("the topics are deleted, but %s stays: %w", describeHold(h), err).WithHint("run %s", p.Command))
 		case stays != "":
 			d.s.Log.Warn(describeHold(h)+" stays, because "+stays, "remedy", "if it is no longer this store's concern, run `"+strings.TrimSuffix(p.Command, " --leave")+" --leave`")
 		case isRemoved:
@@ -217,7 +221,7 @@ func (d *deletion) releaseHolds(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return failures.Err()
 }
 
 // remainingReaders returns the topics that are left, by the ID of their hold. A topic counts even if no sync reads it at present.
@@ -283,6 +287,9 @@ func (d *deletion) outsideOfStore(ctx context.Context) (all []string) {
 			if p.Address != "" && p.Catalog == "" {
 				all = append(all, "the table "+p.Address)
 			}
+		}
+		for _, h := range d.reports.HoldsOf(name) {
+			all = append(all, describeHold(h)+" unless another topic needs it")
 		}
 		m, err := t.Recent(ctx)
 		if err != nil {

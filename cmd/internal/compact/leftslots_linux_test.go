@@ -78,3 +78,28 @@ func TestTheAdviceDoesNotDropASlotThatAnImportByHandShares(t *testing.T) {
 	w.succeed("%s", command)
 	w.hasSlots(w.db, "0")
 }
+
+func TestTheSlotOfAReplacedOnlySourceIsListedWithoutAnAcknowledgement(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(slotSource)
+	w.expect(w.syncSources(fileSource), `"name":"s"`)
+	w.listsSlots("") // the two files may be those of two containers
+	w.ahead += time.Hour
+	if log := w.syncSources(fileSource); log != "" {
+		w.fail("the warning is repeated")
+	}
+	w.listsSlots("s")
+	w.syncSources(slotSource)
+	w.listsSlots("")
+}
+
+func TestRetiringAlsoRemovesTheSlotThatTheTopicsHadBefore(t *testing.T) {
+	w := newSlotWorld(t)
+	for _, next := range []string{"publication: lake, slot: s2", "method: select"} {
+		w.syncSources(slotSource)
+		w.syncSources("{from: '${RETIRED_DB}', table: public.a, " + next + "}")
+		w.listsSlots("s")
+		w.expect(w.retire("store", "public.a"), `"subscriptions":["s"]`)
+		w.hasSlots(w.db, "0")
+	}
+}

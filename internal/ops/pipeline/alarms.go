@@ -50,6 +50,14 @@ func (c *cycle) warnOfRemoved() {
 	}
 }
 
+// warnOfDisplaced logs the slots and subscriptions of a sync file that this one seems to have replaced as a whole.
+func (c *cycle) warnOfDisplaced() {
+	for _, h := range c.board().Displaced(c.listing.Names(), c.Topics.Now()) {
+		c.log.Warn("the last sync file at this path had a replication slot or a subscription, which this one does not read", "name", h.Name, "source", h.From,
+			"remedy", "if no other sync reads it, retire its topics with `compact delete TOPIC --retire`. It is listed as a problem after stale-after")
+	}
+}
+
 // raiseAlarms shows the problems that are left after a cycle, and returns them. saveErr is that of the board.
 func (c *cycle) raiseAlarms(ctx context.Context, results []Result, saveErr error) []health.Judged {
 	if !c.isWatched() {

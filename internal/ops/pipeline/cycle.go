@@ -285,6 +285,7 @@ func (c *cycle) conclude(work context.Context, results *results) (report Report,
 	}
 	if hasWritten {
 		c.warnOfRemoved()
+		c.warnOfDisplaced()
 		report.Judged = c.raiseAlarms(c.closing, report.Results, saveErr) // after the board, so that a slow server cannot keep a failure out of the store
 		c.forgetDeleted(work)
 		_ = c.board().Forget(work, c.listing.Names(), c.Topics.Now()) // or the next cycle does

@@ -17,7 +17,8 @@ import (
 //
 // The second rule recognizes an edit, so that a topic that has left its file is stale at once, and a corrected source stops failing. It
 // is a guess: containers can run unrelated files at one path, and variables give one file several meanings. Such writers take turns,
-// so the rule does not apply to a writer that has come back after the other (see peers.go).
+// so the rule does not apply to a writer that has come back after the other (see peers.go). If two versions share neither a topic nor a
+// source, it waits until the earlier one is stale.
 
 // predecessor is a report that a whole cycle has taken for that of an earlier version of its sync file.
 type predecessor struct {
@@ -41,6 +42,23 @@ func (all Reports) isEdited(r report) bool {
 	return false
 }
 
+// isReplaced reports whether the last version of the sync file of r follows it, and has found all its topics. The two need not share
+// anything, so they may also be the files of two containers. That is ruled out only when r has missed its turn.
+func (all Reports) isReplaced(r report) bool {
+	last := r
+	for _, other := range all {
+		if other.Schedule.IsSameAs(r.Schedule) && other.At.After(last.At) {
+			last = other
+		}
+	}
+	return last.follows(r) && !last.lacksTopics()
+}
+
+// lacksTopics reports whether a pattern has failed, so that its topics are not known.
+func (r report) lacksTopics() bool {
+	return slices.ContainsFunc(r.Unmatched, func(p Pending) bool { return p.Cause != "" })
+}
+
 // predecessorsOf returns the Follows of the report that ends this cycle.
 func (b *Board) predecessorsOf(next report) map[string]predecessor {
 	follows := make(map[string]predecessor)
@@ -49,11 +67,10 @@ func (b *Board) predecessorsOf(next report) map[string]predecessor {
 			follows[writer] = p
 		}
 	}
-	lacksTopics := slices.ContainsFunc(next.Unmatched, func(p Pending) bool { return p.Cause != "" }) // they may be those of a source that fails
 	for _, r := range b.others() {
 		_, takesTurns := r.Peers[b.writer]
 		if !b.schedule.IsPartial && r.Schedule.IsSameAs(b.schedule) && !takesTurns && !b.last.follows(r) {
-			follows[r.writer] = predecessor{r.At, next.overlaps(r) && !lacksTopics}
+			follows[r.writer] = predecessor{r.At, next.overlaps(r) && !next.lacksTopics()}
 		}
 	}
 	return follows
@@ -140,7 +157,7 @@ func (all Reports) sourceOf(topic string, now time.Time) (_ Source, _ report, is
 		return s, r, false
 	}
 	s = s.at(now, r.staleAfter())
-	if all.isEdited(r) {
+	if all.isEdited(r) || (s.State == Stale && all.isReplaced(r)) {
 		s = s.removed(now)
 	}
 	excludes := func(later report) bool { return later.Excluded[topic] && later.Schedule.IsSameAs(r.Schedule) }

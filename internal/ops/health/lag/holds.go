@@ -27,6 +27,9 @@ type Hold struct {
 	// FormerID is that of a slot before pg_upgrade. Idle topics still have it.
 	FormerID string `json:"former_id,omitempty"`
 
+	// LeftBy is the last topic that has gone over to another hold, or to none.
+	LeftBy string `json:"left_by,omitempty"`
+
 	Schedule Schedule `json:"-"` // that has used it last
 
 	// IsReplaced says that From now leads to another server, where a sync uses a hold of the same name. Abandoned sets it.
@@ -71,12 +74,17 @@ func (b *Board) Needs(topic, from, id string) {
 // setHold reports whether the board has the source.
 func (b *Board) setHold(p pair, id string) bool {
 	s, isOwn := b.sources[p]
-	if isOwn && s.Hold != id {
-		s.Hold = id
-		b.sources[p] = s
-		b.hasNews = true
+	if !isOwn || s.Hold == id {
+		return isOwn
 	}
-	return isOwn
+	if former, isKnown := b.holds[s.Hold]; isKnown {
+		former.LeftBy = p.topic
+		b.holds[s.Hold] = former
+	}
+	s.Hold = id
+	b.sources[p] = s
+	b.hasNews = true
+	return true
 }
 
 // Holds has holds by their IDs. One that pg_upgrade has moved is there under both.
@@ -129,6 +137,49 @@ func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) 
 		}
 	}
 	return abandoned
+}
+
+// Displaced returns the holds of what may be an earlier version of the sync file, in the first whole cycle after it. They are not
+// abandoned yet; see Reports.isReplaced. It is called after Save.
+func (b *Board) Displaced(topics []string, now time.Time) []Hold {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.found.isAll || b.saved.lacksTopics() {
+		return nil
+	}
+	all, displaced := b.withSaved(), make(Holds)
+	holds := all.Holds()
+	for _, r := range b.others() {
+		if !b.saved.follows(r) || b.last.follows(r) {
+			continue
+		}
+		for _, s := range r.Sources {
+			current, in, _ := all.sourceOf(s.Topic, now)
+			h, isKnown := holds[s.Hold]
+			if isKnown && in.writer == r.writer && !current.IsRemoved && slices.Contains(topics, s.Topic) {
+				displaced[h.ID] = h
+			}
+		}
+	}
+	return displaced.sorted()
+}
+
+// HoldsOf returns the holds that the syncs of a topic have used, under any version of their files.
+func (all Reports) HoldsOf(topic string) []Hold {
+	holds, used := all.Holds(), make(Holds)
+	for _, h := range holds {
+		if h.LeftBy == topic {
+			used[h.ID] = h
+		}
+	}
+	for _, r := range all {
+		for _, s := range r.of(topic) {
+			if h, isKnown := holds[s.Hold]; isKnown {
+				used[h.ID] = h
+			}
+		}
+	}
+	return used.sorted()
 }
 
 // Release forgets some holds. A cycle that still uses one brings it back.
