@@ -26,6 +26,7 @@ import (
 	"syscall"
 
 	"github.com/ledgerfold/ledgerfold/internal/store/staged"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -158,9 +159,15 @@ func outcome(err error) error {
 	case missing(err):
 		return objstore.ErrNotFound
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: %w", objstore.ErrDenied, err)
+		return denied(err)
 	}
 	return err
+}
+
+// denied returns an objstore.ErrDenied whose hint is for a folder, which has no credentials.
+func denied(err error) error {
+	return exit.With(exit.Usage, fmt.Errorf("%w: %w", objstore.ErrDenied, err),
+		"anything already stored is kept. Check the owner and the permissions of the folder and its files, and which user runs the command")
 }
 
 // missing reports whether err says that a file does not exist. The error is ENOTDIR

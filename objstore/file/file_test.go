@@ -16,6 +16,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
@@ -214,6 +216,27 @@ func TestAFileWithoutReadRightsIsErrDenied(t *testing.T) {
 	defer os.Chmod(filepath.Join(dir, "a"), 0o700)
 	if _, err := s.Get(t.Context(), "a/b", 1); !errors.Is(err, objstore.ErrDenied) {
 		t.Errorf("Get = %v, want ErrDenied", err)
+	}
+}
+
+func TestTheHintForAnUnwritableFolderIsNotAboutABucket(t *testing.T) {
+	if os.Geteuid() == 0 {
+		tier.RunAs(t, 1000) // the superuser may write everything
+		return
+	}
+	dir := t.TempDir()
+	s := open(t, dir)
+	if err := os.Chmod(dir, 0o500); err != nil {
+		t.Fatal(err)
+	}
+	defer os.Chmod(dir, 0o700)
+	err := s.Put(t.Context(), "a/b", strings.NewReader("x"))
+	if !errors.Is(err, objstore.ErrDenied) {
+		t.Fatalf("Put = %v, want ErrDenied", err)
+	}
+	outcome := exit.Of(err)
+	if hint := outcome.Hint.Spell(option.Flag); outcome.Class != exit.Usage || !strings.Contains(hint, "folder") || strings.Contains(hint, "bucket") {
+		t.Errorf("the class is %d, and the hint %q", outcome.Class, hint)
 	}
 }
 

@@ -74,7 +74,7 @@ func (s *Store) put(ctx context.Context, key string, body objstore.Body) error {
 
 func putOutcome(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: %w", objstore.ErrDenied, err)
+		return denied(err)
 	}
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EFBIG} {
 		if errors.Is(err, full) {
