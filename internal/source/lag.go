@@ -17,6 +17,8 @@ type Lag struct {
 	Files   int64 // that are new or changed; their records are not counted before they are read
 	Bytes   int64 // of these files
 
+	CutFile string // the first of these files, if the import has read them all up to an incomplete last record
+
 	Retained int64 // bytes of WAL that a replication slot keeps in Postgres; 0: none, or unknown
 
 	// Slot is the SlotID of that slot, and FormerSlot the one that it had before pg_upgrade. Both are empty without an upgrade.

@@ -2,7 +2,9 @@ package compact
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 )
@@ -18,4 +20,27 @@ func TestAPipedStatusPrintsTheProblemsWithoutATopic(t *testing.T) {
 	}
 	_, out, _ := w.run("compact status -o table --sync " + w.path("sync.yaml"))
 	w.expect(out, "missing.csv: A source fails, and has no topic yet.")
+}
+
+func TestAFileThatStaysCutIsNamed(t *testing.T) {
+	t.Parallel()
+	for _, othersArrive := range []bool{false, true} {
+		w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
+		w.source = alarmSource{entry: "from: in/, topic: t, key: id", topic: "t"}
+		w.put("in/1.jsonl", `{"id":1,"v":1}`+"\n"+`{"id":2,"v`)
+		w.cycle()
+		w.ahead += 4 * time.Hour
+		if othersArrive {
+			w.put("in/2.jsonl", `{"id":3,"v":1}`+"\n")
+		}
+		problems := w.cycle()
+		if len(problems) != 1 || problems[0].Cause != health.CutFile {
+			w.fail("the problems are %+v", problems)
+		}
+		w.expect(problems[0].Text, "1.jsonl ends within a record")
+		w.put("in/1.jsonl", `{"id":1,"v":1}`+"\n"+`{"id":2,"v":1}`+"\n")
+		if problems = w.cycle(); slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Cause != health.Doubted }) { // it is late now
+			w.fail("the file is whole, and the problems are %+v", problems)
+		}
+	}
 }

@@ -96,7 +96,7 @@ func Changes(before map[string]string, all []Judged, unknown []Subject, isWhole 
 			p := own[0]
 			change.Health, change.Cause, change.Command, change.predicate, announces = p.Kind, p.Summary, p.Command, p.predicate(), p.Kind
 			switch p.Cause {
-			case Backlog: // a source with some progress takes turns between stuck and behind
+			case Backlog, CutFile: // a source with some progress takes turns between stuck and behind
 				announces = Behind
 			case LostColumn: // each further column is news
 				announces += fmt.Sprintf("%s%08x", caseMark, crc32.ChecksumIEEE([]byte(p.Summary)))

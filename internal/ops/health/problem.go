@@ -53,6 +53,7 @@ const (
 	DamagedFiles    Cause = "damaged_table"
 	FailedCycle     Cause = "failed_cycle"
 	Backlog         Cause = "backlog" // that stays
+	CutFile         Cause = "cut_file"
 	Doubted         Cause = "doubt"
 	NoCycle         Cause = "no_cycle"
 	RemovedTopic    Cause = "removed_topic"

@@ -127,6 +127,12 @@ func (j *judge) addFailure(s lag.Source) {
 	default:
 		return
 	}
+	if p.Cause == Backlog && s.CutFile != "" {
+		p.Cause, p.Title, p.Action = CutFile, "A file stays cut off", Sync
+		p.Summary = s.CutFile + " ends within a record"
+		p.Text = fmt.Sprintf("%s ends within a record, so the topic lacks the rest of it (source %s).", s.CutFile, s.From)
+		p.Remedy = "deliver all of the file again, under the same name"
+	}
 	switch s.CauseKind {
 	case lag.Gone:
 		p.Title = "The source is gone"

@@ -299,6 +299,7 @@ func (t *turn) ingest(ctx context.Context) error {
 	t.importErr = err
 	if r.Lag.IsKnown {
 		t.remaining = r.Lag
+		t.remaining.CutFile = t.file.Hide(r.Lag.CutFile)
 	}
 
 	hasSucceeded := err == nil || errors.Is(err, ingest.ErrRejected) && !t.source.options.Snapshot

@@ -111,6 +111,7 @@ type target struct {
 	log *Log
 
 	headings newHeadings // see lostcolumns.go
+	cutFile  string      // the first one whose last record waits for its end
 
 	width       int            // the most columns that a file without a header has had; see width.go
 	leastWidths map[string]int // that files must have, by their IDs
@@ -191,6 +192,9 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 			left, err := t.job().exportBacklog(ctx, m, in)
 			return left.Lag, err
 		})
+	}
+	if err == nil {
+		t.Result.Lag.CutFile = t.cutFile
 	}
 	return err
 }

@@ -251,6 +251,9 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			}
 		}
 		e.warnOf(f, result)
+		if result.Waits {
+			e.cutFile = cmp.Or(e.cutFile, f.Name)
+		}
 		if d := e.doubtIfShrunk(f, result.Lacks, result.Waits); isTracked && d.Kind != "" {
 			e.raise(d)
 			e.progress.keepState(i) // so that only its next change raises the doubt again

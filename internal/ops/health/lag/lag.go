@@ -49,6 +49,7 @@ type Source struct {
 	IsGone     bool   `json:"gone,omitempty"`
 	IsExcluded bool   `json:"excluded,omitempty"`
 	Table      string `json:"table,omitempty"`
+	CutFile    string `json:"cut_file,omitempty"`
 
 	Checked   time.Time `json:"checked_at"`            // by the last import
 	Progress  time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
@@ -86,6 +87,7 @@ func (s Source) after(now time.Time, left source.Lag, err error) Source {
 		s.IsAcknowledged = s.IsAcknowledged && left.IsGone
 		s.IsExcluded = left.IsExcluded
 		s.Table = left.Table
+		s.CutFile = left.CutFile
 	}
 	if left.IsKnown || left.Retained > 0 {
 		s.Retained = left.Retained
