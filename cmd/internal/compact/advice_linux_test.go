@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
 )
 
@@ -41,6 +43,27 @@ func TestAFileThatStaysCutIsNamed(t *testing.T) {
 		w.put("in/1.jsonl", `{"id":1,"v":1}`+"\n"+`{"id":2,"v":1}`+"\n")
 		if problems = w.cycle(); slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Cause != health.Doubted }) { // it is late now
 			w.fail("the file is whole, and the problems are %+v", problems)
+		}
+	}
+}
+
+func TestAFailingSourceWithoutATopicIsOKAgainOnceItIsRemoved(t *testing.T) {
+	t.Parallel()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "right"))
+	t.Cleanup(cluster.Close)
+	pattern := "from: 'kafka://" + cluster.ListenAddrs()[0] + "/k*', kafka-security: SASL_PLAINTEXT, kafka-sasl: PLAIN, kafka-user: u, kafka-password: wrong"
+	for _, entry := range []string{"from: missing.csv, key: id", pattern} {
+		w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
+		w.source.entry = entry
+		for _, want := range []int{1, 0} {
+			w.writeFile()
+			w.ahead += time.Minute
+			w.run("compact sync " + w.path("sync.yaml"))
+			problems, _ := w.listed()
+			if len(problems) != want || len(w.announced) != want || (want > 0 && problems[0].Cause != health.FailedCycle) {
+				w.fail("%v are announced, and the problems are %+v", w.announced, problems)
+			}
+			w.isLeftOut = true
 		}
 	}
 }

@@ -67,6 +67,27 @@ func subjectOf(key string) (_ Subject, isTransient bool) {
 	return Subject{}, key == storeKey
 }
 
+// Withdrawn returns the announced sources and topics that a whole cycle has not met, and that have no topic in the store: they have left the
+// sync file before their first import, or were deleted. They have no problems, so Changes ends their alarms.
+func Withdrawn(announced map[string]string, met []Subject, isTopic func(string) bool) (all []Judged) {
+	isMet := make(map[string]bool)
+	for _, s := range met {
+		isMet[s.key()] = true
+	}
+	for _, key := range slices.Sorted(maps.Keys(announced)) {
+		_, isTransient := subjectOf(key)
+		from, isSource := strings.CutPrefix(key, sourcePrefix)
+		switch {
+		case isMet[key], isTransient:
+		case isSource:
+			all = append(all, Judged{Subject: Subject{Source: from}})
+		case !isTopic(key):
+			all = append(all, Judged{Subject: Subject{Topic: key}})
+		}
+	}
+	return all
+}
+
 // Troubled names the subjects that have problems.
 func Troubled(all []Judged) (keys []string) {
 	for _, j := range all {

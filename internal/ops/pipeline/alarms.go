@@ -77,7 +77,8 @@ func (c *cycle) raiseAlarms(ctx context.Context, results []Result, saveErr error
 	}
 
 	n := c.file.notifier(c.Env)
-	announced := n.announce(ctx, n.recall(c.board().Announced()), all, unknown, c.Only == "")
+	before := n.recall(c.board().Announced())
+	announced := n.announce(ctx, before, slices.Concat(all, c.withdrawn(before, all, unknown)), unknown, c.Only == "")
 	troubled := health.Troubled(all)
 	saveErr = cmp.Or(saveErr, c.board().Conclude(file.WithReserve(ctx), announced, troubled))
 	n.remember(announced, saveErr == nil)
@@ -88,6 +89,18 @@ func (c *cycle) raiseAlarms(ctx context.Context, results []Result, saveErr error
 		c.beat(ctx)
 	}
 	return all
+}
+
+// withdrawn is health.Withdrawn for the subjects of a cycle. One that takes a single topic knows nothing of the others.
+func (c *cycle) withdrawn(announced map[string]string, all []health.Judged, unknown []health.Subject) []health.Judged {
+	if c.Only != "" {
+		return nil
+	}
+	met := slices.Clone(unknown)
+	for _, j := range all {
+		met = append(met, j.Subject)
+	}
+	return health.Withdrawn(announced, met, c.listing.Has)
 }
 
 func (f *File) failedStore(err error, commands commandline.Sync) health.Problem {
