@@ -2,19 +2,22 @@ package source
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// columnGuard is the appender.Guard that raises the doubt reused_column; see primarykey.Layout. It reads stored rows only
+// columnGuard is the appender.Guard that raises the doubts reused_column and lost_column; see primarykey.Layout. It reads stored rows only
 // when a name is used again, to see whether any has a value of the old column.
 //
 // If that column is part of the key, a snapshot would add its rows beside the old ones. So this counts as a changed primary key.
@@ -54,7 +57,8 @@ func (g *columnGuard) Knows(rec *format.Record) bool {
 
 func (g *columnGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	c, err := g.compare(ctx, m, rec)
-	if err != nil || len(c.reusedInKey)+len(c.reused) > 0 {
+	isNextLoss := len(c.lost) > 0 && g.into.Doubts.Has(manifest.DoubtLostColumn) // a commit takes one doubt of each kind
+	if err != nil || len(c.reusedInKey)+len(c.reused) > 0 || isNextLoss {
 		return false, err
 	}
 	g.remember(rec, c)
@@ -82,6 +86,7 @@ type columnChange struct {
 	shown    []string // by the event; to has others if it is a replay
 
 	reusedInKey, reused []string // columns of the event's key, and others
+	lost                []string // that the table no longer has
 }
 
 func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *format.Record) (c columnChange, err error) {
@@ -104,11 +109,29 @@ func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *fo
 			c.reused = append(c.reused, name)
 		}
 	}
+	c.lost = g.lostColumns(m, rec, c)
 	return c, nil
 }
 
-// remember lets the events with the new layout pass. The next commit stores it.
+// lostColumns returns the columns whose loss an event proves. A schema always does, and so does a row that has all columns of its table.
+// Under fold=partial a row need not have them.
+func (g *columnGuard) lostColumns(m *manifest.Manifest, rec *format.Record, c columnChange) []string {
+	showsAll := rec.Types != nil || m.Settings.Fold != manifest.FoldPartial
+	if !showsAll || len(c.shown) == 0 || g.into.Env.ResyncOf != nil {
+		return nil
+	}
+	return slices.DeleteFunc(c.from.LostIn(c.to), func(name string) bool {
+		isSame := func(other string) bool { return colname.Same(name, other) }
+		return slices.ContainsFunc(c.to.Columns, isSame) || slices.ContainsFunc(g.keys.settings.Format.Drop, isSame)
+	})
+}
+
+// remember lets the events with the new layout pass. The next commit stores it, together with the doubt about any lost columns.
 func (g *columnGuard) remember(rec *format.Record, c columnChange) {
+	if len(c.lost) > 0 {
+		g.into.Doubts.Raise(manifest.DoubtLostColumn, "the events of %s no longer have %s, which is null in their rows",
+			cmp.Or(strings.Trim(rec.ColumnsOf, "."), "the table"), strings.Join(c.lost, ", "))
+	}
 	passed := passedColumns{names: c.to.Columns, hasUnplaced: len(c.to.Unplaced) > 0}
 	if slices.Equal(c.shown, c.to.Columns) {
 		passed.types = rec.Types

@@ -2,6 +2,8 @@ package drivers
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +24,15 @@ func eventsAt(connector string, events ...string) (lines []string) {
 			w[3], op, row, connector, w[2], w[0], snapshot))
 	}
 	return lines
+}
+
+// suspicions checks the doubts that make the topic suspect. A lost column does not.
+func (w *world) suspicions(want ...manifest.DoubtKind) {
+	w.Helper()
+	got := slices.DeleteFunc(slices.Clone(w.latest().Doubts), func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLostColumn })
+	if !slices.EqualFunc(got, want, func(d manifest.Doubt, kind manifest.DoubtKind) bool { return d.Kind == kind }) {
+		w.Fatalf("doubts: got %v, want %v", got, want)
+	}
 }
 
 func TestAColumnNameThatIsUsedAgainIsADoubtUntilASnapshot(t *testing.T) {
@@ -59,16 +70,74 @@ func TestAColumnNameThatIsUsedAgainIsADoubtUntilASnapshot(t *testing.T) {
 					add(lines[:n])
 				}
 				if !c.isSuspect {
-					w.doubts()
+					w.suspicions()
 					return
 				}
-				w.doubts(manifest.DoubtReusedColumn)
+				w.suspicions(manifest.DoubtReusedColumn)
 				all := append(lines[:len(lines):len(lines)], eventsAt(c.connector, `8 first t 1 {"b":5,"a":5}`, `8 last t 2 {"b":5,"a":5}`, `9 u t 1 {"b":6,"a":6}`)...)
 				add(all[:len(lines)+1])
-				w.doubts(manifest.DoubtReusedColumn)
+				w.suspicions(manifest.DoubtReusedColumn)
 				add(all)
-				w.doubts()
+				w.suspicions()
 			})
+		}
+	}
+}
+
+func TestAColumnThatLeavesChangeEventsIsListed(t *testing.T) {
+	t.Parallel()
+	const pg = "postgresql"
+	start := []string{`1 first t 1 {"a":1,"b":1,"c":1}`, `1 last t 2 {"a":1,"b":1,"c":1}`}
+	for name, c := range map[string]struct {
+		connector string
+		events    []string
+		want      string
+	}{
+		"dropped":     {pg, []string{`2 u t 1 {"a":2,"c":1}`, `3 u t 2 {"a":2,"c":1}`}, "b"},
+		"renamed":     {"mysql", []string{`2 u t 1 {"a":2,"x":1,"c":1}`}, "b"},
+		"two in turn": {pg, []string{`2 u t 1 {"a":2,"c":1}`, `3 u t 2 {"a":2}`}, "b c"},
+
+		"added":      {pg, []string{`2 u t 1 {"a":1,"b":1,"c":1,"d":1}`}, ""},
+		"null":       {pg, []string{`2 u t 1 {"a":1,"b":null,"c":1}`}, ""},
+		"unsent":     {pg, []string{`2 u t 1 {"a":2,"b":UNSENT,"c":1}`}, ""},
+		"deleted":    {pg, []string{`2 d t 1 null`}, ""},
+		"respelled":  {"mysql", []string{`2 u t 1 {"a":1,"B":1,"c":1}`}, ""},
+		"documents":  {"mongodb", []string{`2 u t 1 {"a":2}`}, ""},
+		"two tables": {pg, []string{`2 c other 3 {"a":1}`}, ""},
+		"a replay":   {pg, []string{`3 u t 2 {"a":1,"b":1,"c":1,"d":1}`, `2 u t 1 {"a":2,"b":1,"c":1}`}, ""},
+	} {
+		lines := eventsAt(c.connector, append(start[:2:2], c.events...)...)
+		for _, perImport := range []int{1, len(lines)} {
+			w := newWorld(t)
+			for n := perImport; n <= len(lines); n += perImport {
+				w.add(w.write("in", strings.Join(lines[:n], "")), "format=debezium", "source=s")
+			}
+			var lost []string
+			for _, found := range regexp.MustCompile(`no longer have (\w+)`).FindAllStringSubmatch(fmt.Sprint(w.latest().Doubts), -1) {
+				lost = append(lost, found[1])
+			}
+			if strings.Join(lost, " ") != c.want {
+				t.Errorf("%s, with %d events in each import: the doubts are %v, want the loss of %q", name, perImport, w.latest().Doubts, c.want)
+			}
+		}
+	}
+}
+
+// The log of Postgres lacks generated columns, and its snapshots have them.
+func TestAColumnThatKeepsReturningToChangeEventsIsListedOnlyTwice(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	var events []string
+	for round := range 4 {
+		events = append(events, fmt.Sprintf(`%d incremental t 1 {"a":1,"b":1}`, 2*round+1), fmt.Sprintf(`%d u t 1 {"a":2}`, 2*round+2))
+		w.add(w.write("in", strings.Join(eventsAt("postgresql", events...), "")), "format=debezium", "source=s")
+		m := w.latest()
+		if m.HasDoubt(manifest.DoubtLostColumn) != (round < 2) {
+			t.Fatalf("round %d has the doubts %v", round, m.Doubts)
+		}
+		settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLostColumn}, Through: m.Version}
+		if _, err := w.topic.Commit(t.Context(), manifest.Change{Edit: settle}); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
@@ -77,7 +146,7 @@ func TestASchemaShowsThatAColumnNameIsUsedAgain(t *testing.T) {
 	w := newWorld(t)
 	lines := dbTable{"t", "*id:int v:int"}.events("c 1 1, c 2 2") + dbTable{"t", "*id:int"}.events("u 1") + dbTable{"t", "*id:int v:text"}.events(`u 1 "a"`)
 	w.add(w.write("in", asKcat(lines)), "format=kcat", "value=debezium")
-	w.doubts(manifest.DoubtReusedColumn)
+	w.doubts(manifest.DoubtLostColumn, manifest.DoubtReusedColumn)
 }
 
 func TestAKeyColumnThatGetsItsOldNameBackIsNoDoubt(t *testing.T) {
@@ -85,7 +154,7 @@ func TestAKeyColumnThatGetsItsOldNameBackIsNoDoubt(t *testing.T) {
 	lines := dbTable{"t", "*id v"}.events("c 1 0, c 2 0") + dbTable{"t", "*no v"}.events("u 1 1") + dbTable{"t", "*id v"}.events("u 1 2")
 	w.add(w.write("in", lines), "format=debezium", "on-key-change=rekey")
 	w.has("{id:1}={id:1,v:2} {id:2}={id:2,v:0}")
-	w.doubts()
+	w.suspicions()
 }
 
 func TestRowsDoNotKeepOrGetKeysFromTheValuesOfADroppedColumn(t *testing.T) {

@@ -218,9 +218,7 @@ func TestAChangeThatLeavesTheKeysEqualDoesNotStop(t *testing.T) {
 				}
 				w.add(w.write("2", c.after), "format=debezium")
 				w.has(c.want)
-				if doubts := w.latest().Doubts; len(doubts) > 0 {
-					t.Errorf("doubts: %v", doubts)
-				}
+				w.suspicions() // a key column may have got another name
 			})
 		}
 	}

@@ -1,6 +1,7 @@
 package primarykey
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -17,12 +18,18 @@ type Layout struct {
 	// Unplaced are new columns that may come before an unsent one, although Columns has them behind it. The next whole row tells.
 	Unplaced []string `json:"unplaced,omitempty"`
 
+	// Returns counts, up to OptionalAfter, how often a column has come back after events had lacked it.
+	Returns map[string]int `json:"returns,omitempty"`
+
 	// Since is the Sighting.At of the first event with these columns. Older events are replays, and show no change.
 	Since [2]int64 `json:"since,omitzero"`
 }
 
 // maxDropped bounds Layout.Dropped, for tables that get a column for each day.
 const maxDropped = 256
+
+// OptionalAfter is how often a column returns before it counts as one that rows have only at times. Its loss is then no news.
+const OptionalAfter = 2
 
 // Sighting is what an event shows of the columns of its table.
 type Sighting struct {
@@ -55,7 +62,34 @@ func (l Layout) After(s Sighting) (next Layout, reused []string) {
 		}
 	}
 	dropped := slices.DeleteFunc(slices.Concat(l.Dropped, l.Columns), func(name string) bool { return slices.Contains(columns, name) })
-	return Layout{Columns: columns, Dropped: dropped[max(0, len(dropped)-maxDropped):], Unplaced: unplaced, Since: s.At}, reused
+	next = Layout{Columns: columns, Dropped: dropped[max(0, len(dropped)-maxDropped):], Unplaced: unplaced, Since: s.At}
+	next.Returns = l.returnsIn(next)
+	return next, reused
+}
+
+// returnsIn returns the Returns of the next layout.
+func (l Layout) returnsIn(next Layout) (returns map[string]int) {
+	for _, name := range slices.Concat(next.Columns, next.Dropped) {
+		count := l.Returns[name]
+		if slices.Contains(l.Dropped, name) && !slices.Contains(next.Dropped, name) {
+			count = min(count+1, OptionalAfter)
+		}
+		if count == 0 {
+			continue
+		}
+		if returns == nil {
+			returns = make(map[string]int)
+		}
+		returns[name] = count
+	}
+	return returns
+}
+
+// LostIn returns the columns that the next layout no longer has, apart from the optional ones.
+func (l Layout) LostIn(next Layout) []string {
+	return slices.DeleteFunc(slices.Clone(l.Columns), func(name string) bool {
+		return slices.Contains(next.Columns, name) || l.Returns[name] >= OptionalAfter
+	})
 }
 
 // IsAfter reports whether the columns are newer than an event. The time comes first, because MySQL counts each file of its
@@ -103,7 +137,8 @@ func (l Layout) unplacedIn(columns, unsent []string) (unplaced []string) {
 
 // Equal reports whether two layouts are stored alike.
 func (l Layout) Equal(other Layout) bool {
-	return l.Since == other.Since && slices.Equal(l.Columns, other.Columns) && slices.Equal(l.Dropped, other.Dropped) && slices.Equal(l.Unplaced, other.Unplaced)
+	hasSameColumns := slices.Equal(l.Columns, other.Columns) && slices.Equal(l.Dropped, other.Dropped) && slices.Equal(l.Unplaced, other.Unplaced)
+	return hasSameColumns && l.Since == other.Since && maps.Equal(l.Returns, other.Returns)
 }
 
 // ColumnsOf returns the columns of a row in order, or nil if they are unknown. The schema and the row may be nil.
