@@ -27,6 +27,36 @@ func (s *Sample) Columns() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
+// Regularity is what the values of a sample have in common.
+type Regularity struct {
+	InAllRows []string // the members that no value lacks, in the order of the alphabet
+	IsUniform bool     // there are several values, and all have the same members
+	HasNull   bool     // a member is null, so the writer does not leave those out
+}
+
+// Regularity leaves out deletes, which may have only their keys.
+func (s *Sample) Regularity() (r Regularity) {
+	const enoughRows = 5 // fewer may be alike by chance
+	rows, counts := 0, make(map[string]int)
+	var scanner jsonscan.Scanner
+	for _, record := range slices.Concat(s.Parts...) {
+		if len(record.Value) == 0 || record.Value[0] != '{' {
+			continue
+		}
+		if _, err := scanner.Value(record.Value); err != nil {
+			continue
+		}
+		rows++
+		for _, m := range scanner.Members {
+			counts[string(jsonscan.Unquote(new([]byte), record.Value[m.NameFrom:m.NameTo]))]++
+			r.HasNull = r.HasNull || string(record.Value[m.From:m.To]) == "null"
+		}
+	}
+	r.InAllRows = slices.DeleteFunc(slices.Sorted(maps.Keys(counts)), func(name string) bool { return counts[name] < rows })
+	r.IsUniform = rows >= enoughRows && len(r.InAllRows) == len(counts)
+	return r
+}
+
 // commonColumn matches the names of columns that tables of any kind have.
 var commonColumn = lazy.Regexp(`(?i)^(_.*|id|op|.*_at|(created|updated|modified|deleted).*|timestamp)$`)
 

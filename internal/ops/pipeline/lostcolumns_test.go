@@ -2,7 +2,9 @@ package pipeline_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -85,6 +87,65 @@ func TestAnExportLosesAColumnOnlyIfNoRowHasIt(t *testing.T) {
 				w.Must(err)
 			}
 			had = has
+		}
+	}
+}
+
+// isLossListed reports whether the topic t has lost a column, and acknowledges that.
+func isLossListed(t *testing.T, w *pipelinetest.World) bool {
+	m := w.Latest("t")
+	if !m.HasDoubt(manifest.DoubtLostColumn) {
+		return false
+	}
+	_, err := w.Topic("t").Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLostColumn}, Through: m.Version}})
+	w.Must(err)
+	return true
+}
+
+// The oracle: the files stop to send b. That is listed once: at once if they write their nulls, and otherwise when b is null in all rows.
+// The member c is sparse, and the first row keeps it.
+func TestAColumnThatLeavesJSONFilesIsListedWhenThatIsCertain(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(tier.Rounds(t, 12, 60, 600)) {
+		r := rand.New(rand.NewPCG(seed, 97))
+		writesNulls, isPartial, areArchived := r.IntN(3) == 0, r.IntN(5) == 0, r.IntN(4) == 0
+		w := pipelinetest.NewWorld(t, fmt.Sprintf("sources: [{from: 's3://in/t/', topic: t, key: id, delete-when: gone=true, set: {fold: %s}}]",
+			map[bool]string{false: "last", true: "partial"}[isPartial]))
+		hasB, wasListed, stop, before := make(map[int]bool), false, 1+r.IntN(3), ""
+		for day := range 8 {
+			var text strings.Builder
+			ids := r.Perm(7)[:5+r.IntN(3)]
+			for _, id := range ids {
+				row := fmt.Sprintf(`{"id":%d,"a":%d`, id, day)
+				if day < stop {
+					row += `,"b":1`
+				}
+				switch {
+				case id == 0 || r.IntN(3) == 0:
+					row += `,"c":1`
+				case writesNulls:
+					row += `,"c":null`
+				}
+				hasB[id] = day < stop
+				text.WriteString(row + "}\n")
+			}
+			if day == 0 {
+				fmt.Fprintln(&text, `{"id":100,"a":0,"b":1,"c":1}`+"\n"+`{"id":100,"gone":true}`+"\n"+`{"id":0,"a":0,"b":1,"c":1}`)
+				hasB[0] = true
+			}
+			name := fmt.Sprintf("t/%d.jsonl", day)
+			w.Must(w.In.Put(t.Context(), name, strings.NewReader(text.String())))
+			w.Sync("")
+			if areArchived {
+				w.Must(w.In.Delete(t.Context(), name))
+			}
+			isAllNull := !slices.Contains(slices.Collect(maps.Values(hasB)), true)
+			isCertain := !isPartial && day >= stop && (isAllNull || (!areArchived && day == stop && strings.Contains(text.String()+before, "null")))
+			isListed := isLossListed(t, w)
+			if isListed != (isCertain && !wasListed) {
+				t.Fatalf("seed %d: on day %d the loss of day %d is listed: %t. The last files are\n%s\n%s", seed, day, stop, isListed, before, &text)
+			}
+			wasListed, before = wasListed || isListed, text.String()
 		}
 	}
 }

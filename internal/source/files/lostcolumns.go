@@ -10,31 +10,36 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/hidden"
 	"github.com/ledgerfold/ledgerfold/internal/value/colname"
+	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // A table keeps a column that a new file lacks, with nulls in the new rows. That is right, but queries of the column are not, so the topic
 // lists it as a problem. It remembers the columns that it has listed, so that each loss is listed once.
+//
+// A header or a schema proves a loss. Rows of JSON may leave members out, so a column that all rows of one file had and that the next file
+// lacks is only missing. It is lost if either file shows that its writer leaves nothing out, or once no row of the topic has a value in it.
 var lostColumns = hidden.JSON[columnLosses]("lost columns")
 
 // columnLosses has the columns that files have lacked, by name.
 type columnLosses map[string]columnLoss
 
 type columnLoss struct {
-	IsLost  bool `json:"lost,omitzero"`
-	Returns int  `json:"returns,omitzero"` // how often a later file of changes had it again
+	IsLost    bool `json:"lost,omitzero"`
+	IsMissing bool `json:"missing,omitzero"` // and not listed yet
+	Returns   int  `json:"returns,omitzero"` // how often a later file of changes had it again
 }
 
-// optionalAfter is how often a column returns before it counts as one that files have only at times. Its loss is then no news.
-const optionalAfter = 2
+const optionalAfter = primarykey.OptionalAfter
 
 // follow notes that a file has some columns and lacks others. It returns those whose loss is news.
 func (losses columnLosses) follow(present, absent []string, isExport bool) (news []string) {
 	for name, loss := range losses {
 		switch {
-		case !loss.IsLost || !hasColumn(present, name):
+		case !(loss.IsLost || loss.IsMissing) || !hasColumn(present, name):
 		case isExport:
 			delete(losses, name)
 		default:
@@ -48,6 +53,31 @@ func (losses columnLosses) follow(present, absent []string, isExport bool) (news
 		}
 	}
 	return news
+}
+
+// miss notes that a sparse file lacks some columns.
+func (losses columnLosses) miss(names []string) {
+	for _, name := range names {
+		if loss := losses[name]; !loss.IsLost && loss.Returns < optionalAfter {
+			losses[name] = columnLoss{IsMissing: true, Returns: loss.Returns}
+		}
+	}
+}
+
+func (losses columnLosses) missing() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(losses)), func(name string) bool { return !losses[name].IsMissing })
+}
+
+// after returns the heading with what it lacks of the one before it. Of a topic or a file with a header, all columns count.
+func (h heading) after(last heading) heading {
+	if !h.isSparse {
+		return h
+	}
+	h.missing = slices.DeleteFunc(slices.Clone(last.columns), func(name string) bool {
+		return hasColumn(h.columns, name) || (last.isSparse && !hasColumn(last.InAllRows, name))
+	})
+	h.isProof = last.isSparse && last.IsUniform && h.IsUniform && (last.HasNull || h.HasNull)
+	return h
 }
 
 // newHeadings has the headings of the new files that continue the topic, in order. Equal neighbours count once.
@@ -70,7 +100,24 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 	headings, known := t.headings.list, t.headings.before
 	t.headings = newHeadings{}
 	showsAllColumns := func(h heading) bool { return !h.isSparse }
-	if !slices.ContainsFunc(headings, showsAllColumns) || t.Env.ResyncOf != nil || t.Format.Value != "" {
+	hasOnlySparseRows := !slices.ContainsFunc(headings, showsAllColumns)
+	if (isExport && hasOnlySparseRows) || t.Env.ResyncOf != nil || t.Format.Value != "" {
+		return nil
+	}
+	if len(headings) == 0 && t.Result.Messages == 0 {
+		return nil
+	}
+	stored, isStored, err := t.Latest.Source(ctx, lostColumns.Name())
+	if err != nil {
+		return err
+	}
+	listed, err := lostColumns.Load(func(name string) (hidden.Item, bool, error) {
+		return hidden.Item{Name: name, Revision: stored.Lines, Text: stored.Origin}, isStored, nil
+	}, manifest.ErrUnsupported)
+	if err != nil {
+		return err
+	}
+	if hasOnlySparseRows && !isStored && !slices.ContainsFunc(headings, func(h heading) bool { return len(h.missing) > 0 }) {
 		return nil
 	}
 	table, err := fileProbe{ctx, t}.topicColumns()
@@ -88,16 +135,6 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 	if err != nil {
 		return err
 	}
-	stored, isStored, err := t.Latest.Source(ctx, lostColumns.Name())
-	if err != nil {
-		return err
-	}
-	listed, err := lostColumns.Load(func(name string) (hidden.Item, bool, error) {
-		return hidden.Item{Name: name, Revision: stored.Lines, Text: stored.Origin}, isStored, nil
-	}, manifest.ErrUnsupported)
-	if err != nil {
-		return err
-	}
 
 	losses := make(columnLosses)
 	maps.Copy(losses, listed.V)
@@ -108,12 +145,24 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 		}
 		absent := slices.DeleteFunc(slices.Clone(expected), func(name string) bool {
 			isConstant := slices.ContainsFunc(h.constants, func(c format.Constant) bool { return colname.Same(c.Name, name) })
-			return !showsAllColumns(h) || !hasColumn(known, name) || hasColumn(h.columns, name) || isConstant
+			mayBeLeftOut := h.isSparse && !hasColumn(h.missing, name)
+			return mayBeLeftOut || !hasColumn(known, name) || hasColumn(h.columns, name) || isConstant
 		})
+		if h.isSparse && !h.isProof {
+			losses.miss(absent)
+			absent = nil
+		}
 		if news := losses.follow(h.columns, absent, isExport); len(news) > 0 {
 			reasons = append(reasons, fmt.Sprintf("%s lacks %s, which is null in its rows", h.name, strings.Join(news, ", ")))
 		}
 		known = slices.Concat(known, h.columns)
+	}
+	emptied, err := t.findEmptied(ctx, losses)
+	if err != nil {
+		return err
+	}
+	if news := losses.follow(nil, emptied, false); len(news) > 0 {
+		reasons = append(reasons, fmt.Sprintf("the newer files lack %s, which is now null in all rows", strings.Join(news, ", ")))
 	}
 	if maps.Equal(losses, listed.V) {
 		return nil
@@ -126,6 +175,34 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 		return err
 	}
 	return t.CommitState(ctx, manifest.Append{Sources: []manifest.Source{record}})
+}
+
+// findEmptied returns the missing columns in which no row has a value any more. It makes the rare ones optional.
+//
+// The oldest rows come first, and have the columns that files have stopped to send. So the search usually ends at its first row. A column
+// that it finds only much later is rare, and a search for it in each cycle would cost too much.
+func (t *target) findEmptied(ctx context.Context, losses columnLosses) (emptied []string, _ error) {
+	const rareAfter = 10_000 // rows
+	missing := losses.missing()
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	missing, err := t.columnsFromFiles(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range missing {
+		search, err := source.SearchColumn(ctx, t.Topic, name)
+		switch {
+		case err != nil:
+			return nil, err
+		case search.IsAllNull:
+			emptied = append(emptied, name)
+		case search.Passed > rareAfter:
+			losses[name] = columnLoss{Returns: optionalAfter}
+		}
+	}
+	return emptied, nil
 }
 
 // columnsFromFiles returns those of a table's columns that files have sent, and that are still wanted.

@@ -23,6 +23,11 @@ type heading struct {
 	markers   []string // the columns of delete-when that it has
 	isSparse  bool     // its rows may leave columns out, as in JSON
 	constants []format.Constant
+
+	// These are only for sparse rows; see lostcolumns.go.
+	source.Regularity
+	missing []string // the columns that it lacks, and that all rows before it had
+	isProof bool     // that these columns have gone
 }
 
 // ofTopic is the name of the heading of a topic.
@@ -80,7 +85,7 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			doubt := last.misfit(next)
 			t.raise(doubt)
 			if doubt.Kind == "" {
-				t.headings.add(table, next)
+				t.headings.add(table, next.after(last))
 			}
 		}
 		last, earlier = next, nil
@@ -149,6 +154,9 @@ func (p fileProbe) columns(f *File) (heading, error) {
 	err = sample.Read(&source.Job{Options: source.Options{Rejects: "none"}}, sampled, records.Next)
 	h := p.target.headingOf(f.Name, sample.Columns(), settings.Format.Constants)
 	h.isSparse = settings.Format.Name == "" || settings.Format.Name == format.NDJSON
+	if h.isSparse {
+		h.Regularity = sample.Regularity()
+	}
 	return h, unlessOfInput(err)
 }
 
