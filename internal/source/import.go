@@ -149,6 +149,13 @@ func (t *Import) Progress(bytes int64) {
 // StopAtRejects makes the first record that cannot be added stop the import, whatever the options say.
 func (t *Import) StopAtRejects() { t.rejects = nil }
 
+// RepeatsRejects says that an earlier import has kept all rejects of this one. They are then only counted.
+func (t *Import) RepeatsRejects() {
+	if t.rejects != nil {
+		t.rejects.areRepeated = true
+	}
+}
+
 // NameRejects makes the rejects from now on say which file they come from.
 func (t *Import) NameRejects(file string) {
 	if t.rejects != nil {

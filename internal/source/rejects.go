@@ -27,6 +27,8 @@ type rejects struct {
 	folder  string          // of a file with the name
 	file    string          // from which records come, if there are several
 	topic   *manifest.Topic // nil: a file, or not known yet
+
+	areRepeated bool // an earlier import has kept the same records; see Import.RepeatsRejects
 }
 
 // keep is an ingest.Settings.Reject.
@@ -45,12 +47,26 @@ func (r *rejects) keep(ctx context.Context, list []segments.Message) error {
 		if err := r.open(ctx); err != nil {
 			return err
 		}
+		r.areRepeated = r.areRepeated && r.hasAny(ctx)
+	}
+	if r.areRepeated {
+		return nil
 	}
 	if r.topic == nil {
 		return appendLines(r.name, list)
 	}
 	_, err := ingest.Append(ctx, r.topic, slices.Values(list), ingest.Settings{Writer: r.env.Writer})
 	return err
+}
+
+// hasAny reports whether the place is known to have rejects. A user may have deleted it since the last import.
+func (r *rejects) hasAny(ctx context.Context) bool {
+	if r.topic == nil {
+		info, err := os.Stat(r.name)
+		return err == nil && info.Size() > 0
+	}
+	m, err := r.topic.Latest(ctx)
+	return err == nil && !m.Last.IsNone()
 }
 
 // open finds the place of the rejects, and notes it in their topic, so that an erasure reaches them.

@@ -1,7 +1,9 @@
 package compact
 
 import (
+	"bytes"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAPipedStatusPrintsTheProblemsWithoutATopic(t *testing.T) {
@@ -66,4 +69,30 @@ func TestAFailingSourceWithoutATopicIsOKAgainOnceItIsRemoved(t *testing.T) {
 			w.isLeftOut = true
 		}
 	}
+}
+
+func TestAnUnchangedSnapshotKeepsItsRejectsOnce(t *testing.T) {
+	t.Parallel()
+	w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
+	w.source = alarmSource{entry: "from: e.csv, key: id, snapshot: true, rejects: bad.jsonl", topic: "e"}
+	hasRejects := func(want int) {
+		t.Helper()
+		for range 2 {
+			if problems := w.cycle(); len(problems) != 1 || problems[0].Doubt != manifest.DoubtRejects {
+				w.fail("the problems are %+v", problems)
+			}
+			w.run("compact repair e --sync " + w.path("sync.yaml"))
+		}
+		text, err := os.ReadFile(w.path("bad.jsonl"))
+		w.must(err)
+		if got := bytes.Count(text, []byte("\n")); got != want {
+			w.fail("%d rejects are kept, want %d", got, want)
+		}
+	}
+	w.put("e.csv", "id,v\n1,1\n2,2,2\n3,3\n")
+	hasRejects(1)
+	w.put("e.csv", "id,v\n1,1\n2,2,2\n3,3,3\n4,4\n")
+	hasRejects(3)
+	w.must(os.Remove(w.path("bad.jsonl")))
+	hasRejects(2)
 }

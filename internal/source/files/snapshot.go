@@ -61,7 +61,16 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	if len(t.headings.list) > 0 && t.headings.list[0].isSparse { // only all rows show that a column has gone
 		settings.OnMember = members.Add
 	}
-	if _, err := t.applySnapshot(ctx, working, p.files, settings, in.isSet); err != nil {
+	noteRejects := func(ingest.SnapshotResult, error) error { return nil }
+	if isRecorded && t.Rejects != "" {
+		noteRejects, err = t.keepRejectsOnce(working, p.identity)
+		if err != nil {
+			return err
+		}
+	}
+	result, err := t.applySnapshot(ctx, working, p.files, settings, in.isSet)
+	err = cmp.Or(err, noteRejects(result, err))
+	if err != nil {
 		return err
 	}
 	if settings.OnMember != nil {
