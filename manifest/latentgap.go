@@ -109,8 +109,9 @@ func (m *Manifest) gapOfResync(base *Manifest, e Append) string {
 			return d.Reason
 		}
 	}
-	if base.Postgres != nil && m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
-		return "the table has no key, so a resync has recorded a delete and an insert of each row"
+	hasDifferences := m.Last != base.Last || base.HasDoubt(DoubtResync) // earlier commits may have had them all
+	if base.Postgres != nil && m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && hasDifferences {
+		return "the table has no key, so a resync may have recorded a delete and an insert of rows that have not changed"
 	}
 	return ""
 }

@@ -12,6 +12,7 @@
 // Where to find it:
 //
 //   - Whether a record was sent before or after an erasure: cursors.go.
+//   - How the rows of a Postgres table without a key are matched: twins.go.
 package resync
 
 import (
@@ -236,7 +237,7 @@ func (r *run) reconcile(ctx context.Context) error {
 	// With unchanged options, the topic has had the deletes of the source and their times already.
 	addsTimedDeletes := len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
-		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), HeldBack: r.scratch.heldBack(ctx), Types: &types,
+		With: base, Stored: reader.Messages(ctx), Wanted: r.wantedMessages(ctx, base, wanted), HeldBack: r.scratch.heldBack(ctx), Types: &types,
 		HasOtherKeys: binding.HasOtherKeys(), HadRecord: hadRecord, AddsTimedDeletes: addsTimedDeletes,
 		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})

@@ -33,8 +33,8 @@ func appendRowKey(dst []byte, values segments.Digest, at manifest.LSN, numbers .
 	return dst
 }
 
-// digestInKey returns the digest with which a key begins, or false if it has none.
-func digestInKey(key []byte) (d segments.Digest, ok bool) {
+// DigestInKey returns the digest with which a key begins, or false if it has none.
+func DigestInKey(key []byte) (d segments.Digest, ok bool) {
 	if len(key) <= 2*len(d) || key[2*len(d)] != '-' {
 		return d, false
 	}
@@ -84,7 +84,7 @@ func (r *importer) findTwins(ctx context.Context) (twins, error) {
 		if err != nil {
 			return nil, err
 		}
-		digest, hasDigest := digestInKey(m.Key)
+		digest, hasDigest := DigestInKey(m.Key)
 		if keys, isWanted := found[digest]; hasDigest && isWanted {
 			if _, isKnown := isDeleted[string(m.Key)]; !isKnown {
 				found[digest] = append(keys, string(m.Key))

@@ -80,7 +80,7 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 			continue
 		}
 		id := reconcile.IdentityOf(topic.Hasher().Digest(m.Key))
-		if inKey, ok := digestInKey(m.Key); ok && r.definition.Key == nil {
+		if inKey, ok := DigestInKey(m.Key); ok && r.definition.Key == nil {
 			id[0] = reconcile.IdentityOf(inKey)[0]
 		}
 		digested := segments.Message{Kind: m.Kind, Key: m.Key, Exactness: m.Exactness}

@@ -384,7 +384,7 @@ func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
 	}
 	hasSameDrop := slices.Equal(slices.Sorted(maps.Keys(m.Postgres.Dropped)), slices.Sorted(slices.Values(drop)))
 	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && !hasDoubtExcept(m, manifest.DoubtLogGap) {
-		return source.Usagef("%s has no key, so a resync would record a delete and an insert of each row", t.definition.Name).
+		return source.Usagef("%s has no key, so a resync may record a delete and an insert of each row", t.definition.Name).
 			WithHint("the topic needs none: its options are unchanged, and ordinary cycles repair it. `compact acknowledge` clears a log_gap")
 	}
 	if m.Settings.Fold == manifest.FoldFirst && hasSameDrop && !hasDoubtExcept(m, manifest.DoubtLogGap, manifest.DoubtLostValue) {
