@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,10 @@ func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
 	t.Run("files", func(t *testing.T) {
 		t.Parallel()
 		check(t, tier.Rounds(t, 4, 12, 100), filesWithFaults)
+	})
+	t.Run("JSON", func(t *testing.T) {
+		t.Parallel()
+		check(t, tier.Rounds(t, 2, 6, 50), jsonWithFaults)
 	})
 	t.Run("Kafka", func(t *testing.T) {
 		t.Parallel()
@@ -179,6 +184,28 @@ func filesWithFaults(w *alarmWorld) alarmSource {
 			}},
 		},
 	}
+}
+
+// jsonWithFaults is a folder of change events, or of rows that write their nulls.
+func jsonWithFaults(w *alarmWorld) alarmSource {
+	entry, areEvents := "from: in/, topic: t, key: id", w.IntN(2) == 0
+	if areEvents {
+		entry = "from: in/, topic: t, format: debezium"
+	}
+	column, files := "v", 0
+	add := func(id int) {
+		line := fmt.Sprintf(`{"id":%d,"w":null,%q:1}`, id, column)
+		files++
+		if areEvents {
+			line = fmt.Sprintf(`{"key":{"id":%d},"value":{"op":"c","after":%s,"source":{"connector":"postgresql","table":"t","lsn":%d}}}`, id, line, files)
+		}
+		w.put(fmt.Sprintf("in/%03d.jsonl", files), strings.Repeat(line+"\n", 5))
+	}
+	rename := func() {
+		column += "x"
+		w.addRow()
+	}
+	return alarmSource{entry: entry, topic: "t", add: add, faults: []fault{{name: "a renamed column", cause: rename}}}
 }
 
 func kafkaWithFaults(w *alarmWorld) alarmSource {
