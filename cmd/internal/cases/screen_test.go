@@ -185,7 +185,7 @@ func TestTheCheckFollowsEditsOfTheSyncFile(t *testing.T) {
 		"{from: t.csv":                             true,
 	} {
 		out, err := run(source, "compact", "status", "--check")
-		if (err != nil) != isWrong || strings.Contains(out, "no sync can run") != isWrong {
+		if (err != nil) != isWrong || strings.Contains(out, `"cause":"wrong_file"`) != isWrong {
 			t.Errorf("%s: %v\n%s", source, err, out)
 		}
 	}
