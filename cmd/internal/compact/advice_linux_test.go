@@ -96,3 +96,12 @@ func TestAnUnchangedSnapshotKeepsItsRejectsOnce(t *testing.T) {
 	w.must(os.Remove(w.path("bad.jsonl")))
 	hasRejects(2)
 }
+
+func TestRetiringNamesTheRejectsThatStay(t *testing.T) {
+	t.Parallel()
+	w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
+	w.source = alarmSource{entry: "from: e.csv, key: id, rejects: bad", topic: "e"}
+	w.put("e.csv", "id,v\n1,1\n2,2,2\n")
+	w.cycle()
+	w.expect(w.succeed("compact delete e --retire --sync %s", w.path("sync.yaml")), "the rejects in the topic bad")
+}

@@ -146,6 +146,7 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic) (deleted, erro
 		}
 		answer.Tables = append(answer.Tables, table.Address)
 	}
+	answer.Stays = append(answer.Stays, d.rejectsOf(ctx, t)...)
 	// A damaged topic, or one in a full store, must still be deleted.
 	if err := erase.KeepPlaces(ctx, t); errors.Is(err, segments.ErrCorrupt) || objstore.IsOutcome(err) {
 		d.s.Log.Warn("compact erase will not find the tables of this topic outside the store", "topic", t.Name(), "err", err)
@@ -168,6 +169,20 @@ func (d *deletion) delete(ctx context.Context, t *manifest.Topic) (deleted, erro
 		}
 	}
 	return answer, t.Delete(ctx, manifest.Change{})
+}
+
+// rejectsOf names the places that have rejected records of a topic. They stay, because other topics may share them.
+func (d *deletion) rejectsOf(ctx context.Context, t *manifest.Topic) (all []string) {
+	places, _ := t.Places(ctx) // KeepPlaces reports that error
+	for _, p := range places {
+		switch {
+		case p.Kind == manifest.PlaceRejectFile:
+			all = append(all, "the rejects in the file "+p.Address)
+		case p.Kind == manifest.PlaceRejects && !slices.Contains(d.topics, p.Address):
+			all = append(all, "the rejects in the topic "+p.Address)
+		}
+	}
+	return all
 }
 
 // holdOf returns the slot or subscription of a topic, if it has one. isRecorded says that a sync has noted how to reach it.
