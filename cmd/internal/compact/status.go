@@ -60,6 +60,7 @@ type topicStatus struct {
 // otherStatus is the answer of status for a problem that belongs to no topic. Its fields are those of a topic, so a script that looks at
 // the health or the problems of each answer finds it.
 type otherStatus struct {
+	Topic    string           `json:"topic"` // always empty; scripts expect the field in each answer
 	Health   string           `json:"health"`
 	Advice   string           `json:"advice"`
 	Problems []health.Problem `json:"problems"`
@@ -297,7 +298,7 @@ func printStatuses(s *program.Session, all []*topicStatus, others []health.Probl
 	}
 	for _, p := range others {
 		if s.JSON() {
-			err = cmp.Or(err, s.Out.JSON(otherStatus{p.Kind, p.Advice(), []health.Problem{p}}))
+			err = cmp.Or(err, s.Out.JSON(otherStatus{Health: p.Kind, Advice: p.Advice(), Problems: []health.Problem{p}}))
 			continue
 		}
 		fmt.Fprintln(s.Out)
