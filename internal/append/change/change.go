@@ -73,6 +73,7 @@ func (s *Stage) Begin(run *appender.Appender, before appender.Draft) appender.Dr
 	d := &draft{Stage: s, run: run, rule: fold.Of(run.Settings()), times: eventTimes{span: order.NewSpan()}}
 	if before, ok := before.(*draft); ok {
 		d.nulls.wasDeleted = before.nulls.isDeleted
+		d.nulls.truncatedBefore = before.nulls.truncates
 	}
 	return d
 }

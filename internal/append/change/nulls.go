@@ -23,6 +23,27 @@ type nulls struct {
 	isDeleted  map[segments.Digest]bool
 	wasDeleted map[segments.Digest]bool // that of the segment before, which may not be committed yet
 	lookups    int
+
+	// A TRUNCATE can delete more keys than fit into memory, so the maps only have those that they had before, and those that it has
+	// spared. The others are told by the Record.Truncates of this segment and of the one before, because the topic still has their rows.
+	truncates, truncatedBefore []func(key []byte) (bool, error)
+}
+
+// has reports whether one of the maps has a key, and what it says.
+func (n *nulls) has(digest segments.Digest) (isDeleted, isKnown bool) {
+	isDeleted, isKnown = n.isDeleted[digest]
+	if !isKnown {
+		isDeleted, isKnown = n.wasDeleted[digest]
+	}
+	return isDeleted, isKnown
+}
+
+// isTruncated reports whether a recent TRUNCATE has deleted a key if that had a row. A key that it refuses had none.
+func (n *nulls) isTruncated(key []byte) bool {
+	return slices.ContainsFunc(slices.Concat(n.truncatedBefore, n.truncates), func(truncates func([]byte) (bool, error)) bool {
+		isDeleted, err := truncates(key)
+		return isDeleted && err == nil
+	})
 }
 
 // Filter takes the nulls out of a record whose keys are deleted already. It must see all new records, in order.
@@ -61,21 +82,29 @@ func (d *draft) noteDeleted(key []byte, isDeleted bool) {
 	d.nulls.isDeleted[d.run.Topic().Hasher().Digest(key)] = isDeleted
 }
 
+// noteTruncated corrects what the maps say about a key that a TRUNCATE deletes.
+func (d *draft) noteTruncated(key []byte) {
+	if !d.rule.KeepsAll() {
+		return
+	}
+	if _, isKnown := d.nulls.has(d.run.Topic().Hasher().Digest(key)); isKnown {
+		d.noteDeleted(key, true)
+	}
+}
+
 // isDeleted reports whether the last message of a key is known to be a delete.
 func (d *draft) isDeleted(ctx context.Context, key []byte) (bool, error) {
 	topic, base := d.run.Topic(), d.run.Version()
 	known, digest := &d.nulls, topic.Hasher().Digest(key)
-	isDeleted, isKnown := known.isDeleted[digest]
-	if !isKnown {
-		isDeleted, isKnown = known.wasDeleted[digest]
-	}
+	isDeleted, isKnown := known.has(digest)
 	if isKnown || base.Last.IsNone() {
 		return isDeleted, nil
 	}
-	if known.lookups == directLookups && d.deletes == nil {
+	if known.lookups >= directLookups && d.deletes == nil {
 		d.deletes = &deleteFilter{through: segments.None}
 	}
-	if d.deletes != nil {
+	isTruncated := known.isTruncated(key)
+	if d.deletes != nil && !isTruncated {
 		if base.Last.After(d.deletes.through) {
 			if err := d.deletes.extend(ctx, topic); err != nil {
 				return false, err
@@ -94,7 +123,7 @@ func (d *draft) isDeleted(ctx context.Context, key []byte) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return found[0].Valid && isLastingDelete(base, &found[0].V), nil
+	return found[0].Valid && (isTruncated || isLastingDelete(base, &found[0].V)), nil
 }
 
 // isLastingDelete reports whether a message of a version is a delete that no abort can take back.

@@ -1,7 +1,9 @@
 package change_test
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 )
@@ -43,4 +45,19 @@ func TestANullIsKeptBehindADeleteThatMayStillBeAborted(t *testing.T) {
 	to.Add(`9:0 {"id":1} txn=1,4`)
 	to.send(null(1))
 	to.wantLog("1=A, 1 deleted, 1 deleted")
+}
+
+func TestANullBehindATruncateIsLeftOutOnlyIfThatHasDeletedItsKey(t *testing.T) {
+	checkLogs(t, []string{"fold=all"}, []logCase{
+		{"a deleted key", []event{insert(1, 1, "A"), truncate(2), null(1)}, "1=A, 1 deleted"},
+		{"an unknown key", []event{insert(1, 1, "A"), truncate(2), null(2)}, "1=A, 1 deleted, 2 deleted"},
+		{"a key that came back", []event{insert(1, 1, "A"), truncate(2), insert(3, 1, "B"), null(1)}, "1=A, 1 deleted, 1=B, 1 deleted"},
+	})
+	to := newTopic(t, "fold=all")
+	to.send(insert(1, 1, "A"), insert(2, 2, "B"))
+	to.settings.Keys = func(context.Context) iter.Seq2[[]byte, error] {
+		return func(yield func([]byte, error) bool) { yield([]byte(`{"id":2}`), nil) }
+	}
+	to.send(truncate(3), null(2), null(1))
+	to.wantLog("1=A, 2=B, 2 deleted, 1 deleted")
 }

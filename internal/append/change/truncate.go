@@ -43,8 +43,11 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 	}
 	count := int32(0)
 	err = join.Each(ctx, func(held, listed *reconcile.State) error {
-		isSpared := only != nil && listed.Key == nil
-		if isSpared || !fold.HasValue(&held.Message) {
+		if !fold.HasValue(&held.Message) {
+			return nil
+		}
+		if only != nil && listed.Key == nil {
+			d.noteDeleted(held.Key, false) // rec.Truncates does not know that it is spared
 			return nil
 		}
 		isDeleted, err := rec.Truncates(held.Key)
@@ -62,11 +65,14 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 	if err != nil {
 		return err
 	}
+	if count > 0 {
+		d.nulls.truncates = append(d.nulls.truncates, rec.Truncates)
+	}
 	differences, err := join.Differences(ctx)
 	for index := int32(0); err == nil && index < count; index++ {
 		var next reconcile.Difference
 		if err = differences(&next); err == nil {
-			d.noteDeleted(next.Key, true)
+			d.noteTruncated(next.Key)
 			err = remove(next.Key, index, count)
 		}
 	}
