@@ -62,7 +62,17 @@ type queued struct {
 func (l *lane) isBehind() bool { return !l.entry.At.After(l.goal) }
 
 func (l *lane) compare(other *lane) int {
-	return cmp.Or(l.queue[0].time.Compare(other.queue[0].time), cmp.Compare(l.number, other.number))
+	a, b := &l.queue[0], &other.queue[0]
+	return cmp.Or(a.time.Compare(b.time), cmp.Compare(a.rank(), b.rank()), cmp.Compare(l.number, other.number))
+}
+
+// rank orders the records of one time. All rows of a snapshot can have the same time, and it counts as complete only if its last row
+// follows its first one.
+func (q *queued) rank() int {
+	if q.Event == format.SnapshotEnd {
+		return 1
+	}
+	return 0
 }
 
 // fill decodes entries until the lane has a record. It stays empty at the end of the partition.

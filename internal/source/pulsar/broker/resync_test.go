@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
@@ -78,6 +79,29 @@ func TestOnlyAWholeSnapshotLetsAResyncSettleALoss(t *testing.T) {
 	w.Send("in", row(1, "first"), row(3, "last"))
 	w.ok(w.resync(resync.Options{}))
 	w.hasDoubts()
+}
+
+func TestASnapshotWhoseRowsHaveOneTimeIsWholeInAnyPartitions(t *testing.T) {
+	const event = `{"op":"r","after":%s,"source":{"connector":"postgresql","table":"t","snapshot":%q,"lsn":%d,"ts_ms":1700000000000}}`
+	row := func(id int, phase string, lsn int) brokertest.Entry {
+		key := fmt.Sprintf(`{"id":%d}`, id)
+		return brokertest.Single(brokertest.Text(key, fmt.Sprintf(event, key, phase, lsn)))
+	}
+	for _, logs := range [][2]string{{"in-partition-0", "in-partition-1"}, {"in-partition-1", "in-partition-0"}} {
+		w := newWorld(t, 2, "value=debezium")
+		w.Send(logs[0], row(1, "incremental", 1))
+		w.Expire(logs[0])
+		w.Roll(logs[0])
+		w.Trim(logs[0])
+		w.add()
+		w.hasDoubts(manifest.DoubtBeginning)
+
+		w.SetTime(time.Now().Add(time.Minute))
+		w.Send(logs[0], row(1, "first", 2))
+		w.Send(logs[1], row(2, "last", 2))
+		w.add()
+		w.hasDoubts()
+	}
 }
 
 func TestAResyncLeavesAMessageAloneThatHasAnotherPosition(t *testing.T) {
