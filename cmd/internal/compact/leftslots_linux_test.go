@@ -4,18 +4,23 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 )
 
 const (
 	slotSource = "{from: '${RETIRED_DB}', publication: lake, slot: s, table: public.a}"
 	fileSource = "{from: fine.csv, key: id}"
+
+	// A version of the sync file that returns is taken for that of a second container. With this source it is a new one.
+	otherFileSource = "{from: fine.csv, key: id, topic: other}"
 )
 
 func newSlotWorld(t *testing.T) *slotWorld {
@@ -101,5 +106,82 @@ func TestRetiringAlsoRemovesTheSlotThatTheTopicsHadBefore(t *testing.T) {
 		w.listsSlots("s")
 		w.expect(w.retire("store", "public.a"), `"subscriptions":["s"]`)
 		w.hasSlots(w.db, "0")
+	}
+}
+
+// printedUnsubscribe returns the command that the status prints about the one hold that it lists.
+func (w *alarmWorld) printedUnsubscribe() string {
+	w.Helper()
+	problems, _ := w.listed()
+	for _, p := range problems {
+		if p.Cause == health.AbandonedHold {
+			return os.ExpandEnv(strings.NewReplacer(`"`, "", "'", "").Replace(p.Command))
+		}
+	}
+	w.fail("no hold is among the problems %+v", problems)
+	return ""
+}
+
+func (w *alarmWorld) isRefused(command, reason string) {
+	w.Helper()
+	code, _, log := w.run(command)
+	if code != program.Usage {
+		w.fail("the command was not refused")
+	}
+	w.expect(log, reason)
+}
+
+func TestOldAdviceDoesNotDropASlotWhoseSourceIsBack(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(fileSource, slotSource)
+	w.syncSources(fileSource)
+	command := w.printedUnsubscribe()
+	w.syncSources(fileSource, slotSource)
+	w.isRefused(command, "does not list s as abandoned")
+	w.hasSlots(w.db, "1")
+	w.syncSources(fileSource, otherFileSource)
+	w.succeed("%s", command)
+	w.hasSlots(w.db, "0")
+}
+
+func TestTheAdviceDoesNotDropTheSlotOfATopicThatHasGoneOverToImportsByHand(t *testing.T) {
+	w := newSlotWorld(t)
+	ingest := func(id int) {
+		w.db.Query(fmt.Sprintf("insert into b values (%d)", id))
+		w.succeed("compact ingest public.b --from %s --publication lake --slot s --table public.b --store %s", w.db.Address(), w.path("store"))
+	}
+	w.syncSources(fileSource, slotSource, strings.Replace(slotSource, "public.a", "public.b", 1))
+	w.syncSources(fileSource, slotSource)
+	ingest(1)
+	w.syncSources(fileSource)
+	command := w.printedUnsubscribe()
+	w.isRefused(command, `public.b\"`)
+	ingest(2) // which ends the problem
+	w.isRefused(command, "does not list s as abandoned")
+	w.hasSlots(w.db, "1")
+}
+
+func TestASubscriptionIsRemovedOnlyByItsOwnStoreAndWhileItIsAbandoned(t *testing.T) {
+	t.Parallel()
+	broker := brokertest.Start(t, nil)
+	broker.Create("orders", 0)
+	broker.Send("orders", brokertest.Single(brokertest.Text("a", `{"v":1}`)))
+	orders := "{from: '" + broker.Address("orders") + "'}"
+	w := &slotWorld{alarmWorld: newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))}
+	w.syncSources(fileSource, orders)
+	w.syncSources(fileSource)
+	command := w.printedUnsubscribe()
+
+	w.must(os.CopyFS(w.path("copy"), os.DirFS(w.path("store"))))
+	w.isRefused(command+" --store "+w.path("copy"), "it was last read by the store")
+	w.syncSources(fileSource, orders)
+	w.isRefused(command, "as abandoned")
+	if len(broker.Cursors("orders")) != 1 {
+		w.fail("the subscription is gone")
+	}
+	w.syncSources(fileSource, otherFileSource)
+	w.succeed("%s", command)
+	if len(broker.Cursors("orders")) != 0 {
+		w.fail("the subscription stays")
 	}
 }

@@ -21,11 +21,13 @@ func unsubscribe() program.Command {
 		return !slices.Contains([]string{"from", "source", "partition", "publication", "slot"}, d.Name) && !strings.HasPrefix(d.Name, "pulsar-")
 	})
 	return program.Command{
-		Name:     "unsubscribe",
-		Usage:    "remove a Pulsar subscription or a Postgres replication slot",
-		Args:     "[TOPIC]",
-		Flags:    append(program.OptionFlags(options), boolFlag("leave", "leave it on its server, and only stop listing it as a problem, because another program reads it or its server is gone")),
-		Explicit: []string{"leave"},
+		Name:  "unsubscribe",
+		Usage: "remove a Pulsar subscription or a Postgres replication slot",
+		Args:  "[TOPIC]",
+		Flags: append(program.OptionFlags(options),
+			boolFlag("if-abandoned", "remove it only if compact status still says that no sync reads it"),
+			boolFlag("leave", "leave it on its server, and only stop listing it as a problem, because another program reads it or its server is gone")),
+		Explicit: []string{"if-abandoned", "leave"},
 		Detail: `Example:
   compact unsubscribe orders --from pulsar://broker:6650/public/default/orders
   compact unsubscribe --from postgres://lake@db:5432/shop --publication lake
@@ -60,7 +62,9 @@ because of the gap.`,
 			if s.Flags.Bool("leave") {
 				return forgetHold(ctx, s, store, o.From)
 			}
-			removed, err := holdsOf(s, store).Unsubscribe(ctx, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
+			holds := holdsOf(s, store)
+			holds.IfAbandoned = s.Flags.Bool("if-abandoned")
+			removed, err := holds.Unsubscribe(ctx, topic, cmp.Or(s.Flags.String("slot"), s.Flags.String("pulsar-subscription")), o)
 			if err != nil {
 				return err
 			}

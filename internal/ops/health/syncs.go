@@ -85,6 +85,8 @@ func OfAbandoned(h lag.Hold, location string, commands commandline.Sync) Problem
 		p.Text = fmt.Sprintf("%s. It is %s on the server that %s has led to before.", p.Summary, h.Name, h.From)
 		p.Remedy = "if that server is still running, run the command with its address and without --leave"
 		p.Command += " --leave"
+	default:
+		p.Command += " --if-abandoned" // its source may be back when the command is pasted
 	}
 	return p
 }

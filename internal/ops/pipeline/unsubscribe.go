@@ -29,6 +29,9 @@ type Holds struct {
 
 	// Addresses has the addresses of a sync file with their passwords, by the form in which holds store them. It may be nil.
 	Addresses map[string]string
+
+	// IfAbandoned lets Unsubscribe remove only what the store lists as abandoned. Advice may be followed long after it was printed.
+	IfAbandoned bool
 }
 
 // Unsubscribe removes what a user has named, and takes it off the list of problems. name is that which the options give it, or "".
@@ -44,22 +47,19 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 		}
 		meant := hs.abandoned(ctx, reports, found.Name)
 		if len(meant) == 0 {
-			return nil
+			return hs.approveUnlisted(found.Name)
 		}
 		at := slices.IndexFunc(meant, func(m lag.Hold) bool { return m.ID == h.ID })
 		if at < 0 {
 			return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
 				WithHint("nothing was removed. Give the address of that server, or add --leave if it is gone")
 		}
-		const hint = "nothing was removed. Add --leave to stop listing it. If you are sure that nothing reads it, run the command again after that"
-		if reason := hs.whyForeign(meant[at], found); reason != "" {
-			return source.Usagef("%s is not this store's to remove, because %s", found.Name, reason).WithHint(hint)
+		return hs.approveAbandoned(ctx, known, meant[at], found, topic)
+	}
+	if _, looksAtServer := drivers.For(&o).(source.Unsubscriber); !looksAtServer {
+		if err := hs.approveSubscription(ctx, reports, topic, name); err != nil {
+			return nil, err
 		}
-		other, err := hs.readerByHand(ctx, known, h, topic)
-		if other != "" {
-			return source.Usagef("%s has the position of the topic %q, which no sync fills, so another import may need it", found.Name, other).WithHint(hint)
-		}
-		return err
 	}
 	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: hs.Store}, approve)
 	isGone := errors.Is(err, source.ErrMissing)
@@ -79,6 +79,43 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 	return removed, cmp.Or(err, releaseErr)
 }
 
+// approveSubscription has the checks that need no look at the server. Pulsar does not tell who has read a subscription.
+func (hs Holds) approveSubscription(ctx context.Context, reports lag.Reports, topic, name string) error {
+	meant := slices.DeleteFunc(hs.abandoned(ctx, reports, name), func(h lag.Hold) bool { return !isSubscriptionOf(h, topic) })
+	if len(meant) == 0 {
+		return hs.approveUnlisted(cmp.Or(name, "the subscription"))
+	}
+	for _, h := range meant {
+		if err := hs.approveAbandoned(ctx, reports.Holds(), h, source.Slot{}, topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// approveUnlisted decides about a hold that the store does not list as abandoned. A user may have stopped its sync a moment ago.
+func (hs Holds) approveUnlisted(name string) error {
+	if !hs.IfAbandoned {
+		return nil
+	}
+	return source.Usagef("this store does not list %s as abandoned, so an import may read it again", name).
+		WithHint("nothing was removed. If you are sure that nothing reads it, run the command without --if-abandoned")
+}
+
+// approveAbandoned refuses to remove a listed hold that something else may need. topic is the one that the user has named.
+func (hs Holds) approveAbandoned(ctx context.Context, known lag.Holds, h lag.Hold, found source.Slot, topic string) error {
+	const hint = "nothing was removed. Add --leave to stop listing it. " +
+		"If you are sure that nothing reads it, run the command again after that, without --if-abandoned"
+	if reason := hs.whyForeign(h, found); reason != "" {
+		return source.Usagef("%s is not this store's to remove, because %s", h.Name, reason).WithHint(hint)
+	}
+	other, err := hs.readerByHand(ctx, known, h, topic)
+	if other != "" {
+		return source.Usagef("%s has the position of the topic %q, which no sync fills, so another import may need it", h.Name, other).WithHint(hint)
+	}
+	return err
+}
+
 // whyForeign returns why something else may need a hold that no sync of this store reads, or "". found is what its server has of it.
 func (hs Holds) whyForeign(h lag.Hold, found source.Slot) string {
 	switch {
@@ -90,34 +127,53 @@ func (hs Holds) whyForeign(h lag.Hold, found source.Slot) string {
 	return ""
 }
 
-// readerByHand returns a topic that has its position in a hold although no sync has ever filled it, or "". The reports know nothing of
-// such a topic, so they call its hold abandoned when the last sync leaves it. The topic that the user has named does not count.
+// readerByHand returns a topic that has its position in a hold although no sync has brought it there, or "". The reports know nothing of
+// such an import, so they call its hold abandoned when the last sync leaves it. The topic that the user has named does not count.
 func (hs Holds) readerByHand(ctx context.Context, known lag.Holds, h lag.Hold, named string) (string, error) {
 	all, err := listMarks(ctx, hs.Store, marksFolder)
 	if err != nil {
 		return "", err
 	}
-	isSynced := make(map[string]bool) // by the escaped name
-	for folder := range all {
-		isSynced[path.Base(folder)] = true
+	synced := make(map[string]uint64) // the last version that a sync has seen, by the escaped name
+	for folder, m := range all {
+		synced[path.Base(folder)] = max(synced[path.Base(folder)], m.version)
 	}
 	job := source.NewJob(source.Options{}, source.Env{Store: hs.Store})
 	for topic, err := range manifest.Names(ctx, hs.Store) {
 		if err != nil {
 			return "", err
 		}
-		if topic == named || isSynced[manifest.EscapeName(topic)] {
+		if topic == named {
 			continue
 		}
+		version, wasSynced := synced[manifest.EscapeName(topic)]
 		m, err := job.LatestOf(ctx, topic)
-		if err != nil {
+		switch {
+		case err != nil && wasSynced: // a damaged topic must not keep the slot that its sync has left
+		case err != nil:
 			return "", fmt.Errorf("find out whether topic %q needs %s: %w", topic, h.Name, err)
-		}
-		if m != nil && known[lag.HoldIn(m).ID].ID == h.ID {
+		case m == nil || known[lag.HoldIn(m).ID].ID != h.ID:
+		case !wasSynced || hs.mayHaveReadSince(ctx, m, manifest.Version(version)):
 			return topic, nil
 		}
 	}
 	return "", nil
+}
+
+// mayHaveReadSince reports whether a topic has moved on in its source after a version. It does so, too, if that version cannot be read.
+func (hs Holds) mayHaveReadSince(ctx context.Context, m *manifest.Manifest, version manifest.Version) bool {
+	t, err := source.Env{Store: hs.Store}.OpenTopic(ctx, m.Name, false)
+	if err != nil {
+		return true
+	}
+	then, err := t.At(ctx, version)
+	if err != nil {
+		return true
+	}
+	if m.Postgres != nil && then.Postgres != nil {
+		return m.Postgres.Position != then.Postgres.Position
+	}
+	return m.Last != then.Last
 }
 
 // isSubscriptionOf reports whether a hold is a subscription of a topic, or of the topic for one of its partitions.
