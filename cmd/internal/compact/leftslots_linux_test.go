@@ -185,3 +185,27 @@ func TestASubscriptionIsRemovedOnlyByItsOwnStoreAndWhileItIsAbandoned(t *testing
 		w.fail("the subscription stays")
 	}
 }
+
+func TestRemovingTheSubscriptionOfOnePartitionLeavesThoseOfTheOthers(t *testing.T) {
+	t.Parallel()
+	for _, retires := range []bool{false, true} {
+		broker := brokertest.Start(t, nil)
+		broker.Create("orders", 2)
+		var sources []string
+		for i := range 2 {
+			broker.Send(fmt.Sprint("orders-partition-", i), brokertest.Single(brokertest.Text("a", `{"v":1}`)))
+			sources = append(sources, fmt.Sprintf("{from: '%s', partition: %d, topic: t%[2]d, pulsar-subscription: lake}", broker.Address("orders"), i))
+		}
+		w := &slotWorld{alarmWorld: newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))}
+		w.syncSources(sources...)
+		w.syncSources(sources[1])
+		if retires {
+			w.retire("store", "t0")
+		} else {
+			w.succeed("%s", w.printedUnsubscribe())
+		}
+		if left := fmt.Sprint(len(broker.Cursors("orders-partition-0")), len(broker.Cursors("orders-partition-1"))); left != "0 1" {
+			w.fail("the partitions have %s subscriptions", left)
+		}
+	}
+}

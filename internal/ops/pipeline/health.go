@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -79,6 +80,13 @@ func (t *task) hold() lag.Hold {
 	h.Store, h.From = t.Jobs.Location(), t.address()
 	if h.Topic != "" && !t.source.isSingle() {
 		h.From = t.file.Hide(t.match.Options.From)
+	}
+	// The address must name the partition, because other topics may read the others under the same subscription name.
+	if partition := t.match.Options.Format.Partition; h.Topic != "" && partition.Valid {
+		suffix := fmt.Sprint("-partition-", partition.V)
+		if strings.HasSuffix(h.ID, suffix+"/"+h.Name) && !strings.HasSuffix(t.match.Options.From, suffix) {
+			h.From += suffix
+		}
 	}
 	return h
 }
