@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -28,6 +29,7 @@ type mapped struct {
 	rules    mapping.Rules
 	values   *mapping.Values
 	types    derivedTypes
+	schema   *evolution.Schema // of the last record that had one
 
 	speller  *keyspell.Speller
 	trial    keyspell.Speller // spells the keys of records, which must not change the spelling of the topic
@@ -75,6 +77,7 @@ func (f *mapped) Next(rec *Record) error {
 		replaceMessages(rec, f.messages)
 		return nil
 	}
+	f.followAliases(record.NotesOf(rec).Schema)
 	f.values.Reset()
 	f.messages, f.keys, f.hasOtherUnit = f.messages[:0], f.keys[:0], false
 	f.unsure = rec.Unsure
@@ -101,6 +104,15 @@ func (f *mapped) Next(rec *Record) error {
 	rec.HasOtherUnit, rec.Unsure = f.hasOtherUnit, f.unsure
 	rec.Types = f.types.of(rec.Types)
 	return nil
+}
+
+// followAliases finds the event time under the name that the schema of the next record has for it. s may be nil.
+func (f *mapped) followAliases(s *evolution.Schema) {
+	if s == f.schema || s == nil || f.rules.EventTime == nil || f.settings.HasEvents() {
+		return
+	}
+	f.schema = s
+	f.values.SetEventTime(s.Rules.NewPath(f.rules.EventTime))
 }
 
 // message maps one message in place, or returns why it is skipped.

@@ -98,6 +98,9 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 	if err := g.checkDropped(own); err != nil {
 		return false, err
 	}
+	if err := g.checkMarkers(record.NotesOf(rec).Schema.Rules, own, newest); err != nil {
+		return false, err
+	}
 	if newest != nil && !own.IsLike(newest) {
 		mapping.AddFact(facts, mapping.SeveralRecords)
 		g.pass(rec, nil)
@@ -108,9 +111,9 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		case own.ID == newest.ID && own.Rules.Equal(newest.Rules):
 			g.pass(rec, nil)
 		case m.Settings.Fold == manifest.FoldPartial:
-			g.pass(rec, newest.Rules.ForUpdates())
+			g.pass(rec, newest.ForOlder().ForUpdates())
 		default:
-			g.pass(rec, newest.Rules)
+			g.pass(rec, newest.ForOlder())
 		}
 		return true, nil
 	}
@@ -137,6 +140,36 @@ func (g *schemaGuard) checkDropped(s *evolution.Schema) error {
 		}
 		if !slices.ContainsFunc(paths, covers) {
 			return option.Errorf("%w: a schema has renamed %q to %q, so add that to {drop}", ingest.ErrBadInput, path, now)
+		}
+	}
+	return nil
+}
+
+// checkMarkers returns an error if delete-when would miss the deletes of one of two schemas, because they have different names for its column.
+// rules are those of own with its dropped fields. newest may be nil.
+func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolution.Schema) error {
+	conditions, _ := mapping.ParseConditions(g.settings.Format.DeleteWhen) // the settings were validated
+	isTested := func(p mapping.Path) bool {
+		return slices.ContainsFunc(conditions, func(c mapping.Condition) bool { return slices.Equal(c.Path, p) })
+	}
+	var names []mapping.Path
+	for _, c := range conditions {
+		names = append(names, c.Path)
+	}
+	renames := []*evolution.Rules{rules}
+	if newest != nil && own.IsLike(newest) {
+		renames = append(renames, newest.ForOlder())
+		for _, name := range slices.Concat(own.Fields, newest.Fields) {
+			names = append(names, mapping.Path{name})
+		}
+	}
+	for _, rename := range renames {
+		for _, was := range names {
+			now := mapping.Path(rename.NewPath(was))
+			isInUse := slices.Contains(own.Fields, was[0]) && slices.Contains(own.Fields, now[0]) && len(was) == 1
+			if isTested(was) != isTested(now) && !isInUse {
+				return option.Errorf("%w: a schema has renamed %q to %q, so {delete-when} needs a condition for each of these names", ingest.ErrBadInput, was, now)
+			}
 		}
 	}
 	return nil

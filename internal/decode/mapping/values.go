@@ -32,6 +32,9 @@ func NewValues(rules Rules) *Values {
 	return &Values{mapper: mapper{Rules: &rules, times: eventtime.Parser{Format: rules.TimeFormat}}, times: newTimeline(&rules)}
 }
 
+// SetEventTime gives the event time of the next values another path.
+func (v *Values) SetEventTime(p Path) { v.mapper.EventTime = p }
+
 // Reset frees the bytes of all results so far.
 func (v *Values) Reset() { v.room = v.room[:0] }
 

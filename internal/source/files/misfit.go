@@ -47,13 +47,19 @@ func (h heading) misfit(later heading) manifest.Doubt {
 	if h.overlap(later).IsEmpty() {
 		return otherColumns("%s shares only the key with %s, so it seems to be of another table", later.name, h.name)
 	}
-	hasNewColumn := slices.ContainsFunc(later.columns, func(name string) bool { return !hasColumn(h.columns, name) })
 	for _, marker := range h.markers {
-		if hasNewColumn && !later.isSparse && !hasColumn(later.markers, marker) {
-			return otherColumns("%s has a new column, but lacks %q, which marks deletes. So its deletes may be stored as rows", later.name, marker)
+		mayBeLeftOut := later.isSparse && h.isSparse && !hasColumn(h.InAllRows, marker)
+		if h.gains(later) && !mayBeLeftOut && !hasColumn(later.markers, marker) {
+			return otherColumns("%s has a new column, but lacks %q, which marks deletes. So its deletes may be stored as rows, until delete-when "+
+				"has a condition for the new name, too", later.name, marker)
 		}
 	}
 	return manifest.Doubt{}
+}
+
+// gains reports whether a later file has a column that this one lacks.
+func (h heading) gains(later heading) bool {
+	return slices.ContainsFunc(later.columns, func(name string) bool { return !hasColumn(h.columns, name) })
 }
 
 func hasColumn(names []string, name string) bool {
@@ -78,7 +84,8 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			continue
 		}
 		// The topic also has the columns of files that were wrong. A file that has them all needs no request for the one before it.
-		if !last.tells() || last.overlap(next).OnlyFirst > 0 {
+		mayHaveLostMarker := len(next.markers) < len(t.Format.DeleteWhen) && last.gains(next)
+		if !last.tells() || last.overlap(next).OnlyFirst > 0 || mayHaveLostMarker {
 			last = p.lastHeading(earlier, last)
 		}
 		if !f.isFullLoad() {
@@ -113,18 +120,22 @@ func (p fileProbe) lastHeading(files []*File, fallback heading) heading {
 	return fallback
 }
 
+// isMarker reports whether delete-when tests a column.
+func (t *target) isMarker(column string) bool {
+	conditions, _ := mapping.ParseConditions(t.Format.DeleteWhen) // the import reports this error
+	return slices.ContainsFunc(conditions, func(c mapping.Condition) bool { return colname.Same(c.Path.String(), column) })
+}
+
 // headingOf sorts the members of some rows into a heading.
 func (t *target) headingOf(name string, members []string, constants []format.Constant) heading {
-	keys, _ := mapping.ParseKey(t.Format.Key) // the import reports these errors
-	conditions, _ := mapping.ParseConditions(t.Format.DeleteWhen)
+	keys, _ := mapping.ParseKey(t.Format.Key) // the import reports this error
 	h := heading{name: name, constants: constants}
 	for _, member := range members {
 		isKey := func(key mapping.Path) bool { return hasColumn(key[:min(1, len(key))], member) }
 		isConstant := func(c format.Constant) bool { return colname.Same(c.Name, member) }
-		isMarker := func(c mapping.Condition) bool { return colname.Same(c.Path.String(), member) }
 		switch {
-		case slices.ContainsFunc(conditions, isMarker):
-			if t.Format.Value == "" && !hasColumn(t.Format.Drop, member) { // otherwise a stored row does not tell what its file has
+		case t.isMarker(member):
+			if t.Format.Value == "" { // otherwise a stored row does not tell what its file has
 				h.markers = append(h.markers, member)
 			}
 		case !slices.ContainsFunc(keys, isKey) && !slices.ContainsFunc(constants, isConstant):
@@ -145,6 +156,7 @@ func (p fileProbe) columns(f *File) (heading, error) {
 	}
 	defer in.Close()
 	settings.Format.Findings = new(mapping.Findings) // the import warns only of what it is the first to find
+	settings.Format.Drop = slices.DeleteFunc(slices.Clone(settings.Format.Drop), p.target.isMarker)
 	records, err := ingest.Records(p.ctx, p.target.Latest, in, settings)
 	if err != nil {
 		return heading{}, unlessOfInput(err)

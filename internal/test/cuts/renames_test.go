@@ -1,0 +1,87 @@
+package cuts_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// recordWith returns a schema with a field n, behind one of a type whose later names are its aliases.
+func recordWith(kind string, names ...string) string {
+	aliases := ""
+	if len(names) > 1 {
+		aliases = fmt.Sprintf(`"aliases":["%s"],`, strings.Join(names[1:], `","`))
+	}
+	return fmt.Sprintf(`{"type":"record","name":"R","fields":[{"name":%q,%s"type":%q},{"name":"n","type":"long"}]}`, names[0], aliases, kind)
+}
+
+func TestARecordOfTheOldestSchemaFollowsEachRename(t *testing.T) {
+	for name, last := range map[string][]string{"renamed again": {"c", "b"}, "without its alias": {"b"}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "")
+			records := []record{{[]byte("x"), framed(1, 1, 0)}, {[]byte("y"), framed(2, 2, 0)}, {[]byte("z"), framed(3, 3, 0)}, {[]byte("x"), framed(1, 4, 0)}}
+			take := w.sends("", records, recordWith("long", "a"), recordWith("long", "b", "a"), recordWith("long", last...))
+			for i := range records {
+				take(i, i+1)
+				w.Must(w.cycle())
+			}
+			w.has(last[0], "x=4 y=2 z=3", manifest.DoubtLostColumn)
+		})
+	}
+}
+
+func TestARenamedColumnOfDeletesStopsTheImportUntilBothNamesHaveConditions(t *testing.T) {
+	for _, options := range []string{"delete-when: [op=D]", "delete-when: [operation=D]", "delete-when: [op=D], drop: [op, operation]"} {
+		t.Run(options, func(t *testing.T) {
+			w := newWorld(t, "")
+			records := []record{
+				{[]byte("a"), framed(1, "U", 1)}, {[]byte("b"), framed(1, "U", 2)}, {[]byte("c"), framed(1, "U", 3)}, {[]byte("a"), framed(1, "D", 0)},
+				{[]byte("d"), framed(2, "U", 4)}, {[]byte("b"), framed(2, "D", 0)},
+			}
+			w.sends(", "+options, records, recordWith("string", "op"), recordWith("string", "operation", "op"))(0, len(records))
+			for range 2 {
+				w.Equal("whether both names are asked for", strings.Contains(fmt.Sprint(w.cycle()), `renamed "op" to "operation"`), true)
+			}
+			w.Text = strings.NewReplacer("[op=D]", "[op=D, operation=D]", "[operation=D]", "[op=D, operation=D]").Replace(w.Text)
+			w.SyncWith(pipeline.Env{Resync: "t"}, "")
+			w.Equal("the rows", w.outcome("n").rows, "[c=3 d=4]")
+		})
+	}
+}
+
+func TestTheEventTimeFollowsAnAlias(t *testing.T) {
+	w := newWorld(t, "")
+	records := []record{{[]byte("a"), framed(1, begin+2000, 1)}, {[]byte("a"), framed(2, begin+3000, 2)}, {[]byte("a"), framed(1, begin+1000, 3)}}
+	w.sends(", event-time: ts, set: {order: event_time}", records, recordWith("long", "ts"), recordWith("long", "at", "ts"))(0, len(records))
+	w.Must(w.cycle())
+	w.has("n", "a=2", manifest.DoubtLostColumn)
+}
+
+func TestAFileThatHasRenamedTheColumnOfDeletesIsADoubt(t *testing.T) {
+	for name, c := range map[string]struct {
+		options, ending, first, next string
+		isDoubt                      bool
+	}{
+		"JSON":           {"", "json", `{"id":1,"op":"U","n":1}`, `{"id":1,"operation":"D","n":2}`, true},
+		"dropped":        {", drop: op", "json", `{"id":1,"op":"U","n":1}`, `{"id":1,"operation":"D","n":2}`, true},
+		"dropped in CSV": {", drop: op", "csv", "id,op,n\n1,U,1", "id,operation,n\n1,D,2", true},
+		"optional":       {"", "json", `{"id":1,"op":"U","n":1}` + "\n" + `{"id":2,"n":1}`, `{"id":1,"n":2,"more":1}`, false},
+		"only deletes":   {"", "json", `{"id":1,"n":1}` + "\n" + `{"id":2,"op":"D"}`, `{"id":1,"n":2,"more":1}`, false},
+	} {
+		for _, cycles := range []int{1, 2} {
+			t.Run(fmt.Sprint(name, cycles), func(t *testing.T) {
+				w := newWorld(t, "key: id, delete-when: op=D"+c.options)
+				w.put("data/1."+c.ending, []byte(c.first+"\n"))
+				if cycles == 2 {
+					w.Must(w.cycle())
+				}
+				w.put("data/2."+c.ending, []byte(c.next+"\n"))
+				w.Must(w.cycle())
+				w.Equal("whether the topic has the doubt", w.Latest("t").HasDoubt(manifest.DoubtOtherColumns), c.isDoubt)
+			})
+		}
+	}
+}
