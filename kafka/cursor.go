@@ -69,6 +69,12 @@ func (c *cursor) compare(other *cursor) int {
 	if first, second := a.order(), b.order(); first != second {
 		return slices.Compare(first[:], second[:])
 	}
+	if endsA, endsB := a.is(format.SnapshotEnd), b.is(format.SnapshotEnd); endsA != endsB { // the rows of a snapshot may all have one time
+		if endsA {
+			return 1
+		}
+		return -1
+	}
 	return cmp.Compare(c.number, other.number)
 }
 

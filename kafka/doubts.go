@@ -45,7 +45,7 @@ func (m *merger) lostUntil(c *cursor) segments.Millis {
 	switch {
 	case len(c.queue) == 0 || c.queue[0].time <= 0:
 		return segments.MillisOf(m.now)
-	case c.queue[0].whole != nil && c.queue[0].whole.Event == format.SnapshotBegin:
+	case c.queue[0].is(format.SnapshotBegin):
 		return c.queue[0].time
 	}
 	return c.queue[0].time + 1

@@ -173,3 +173,13 @@ func TestDeletesThatMayBeMissedAreAStopOrADoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLastRowOfASnapshotIsMergedBehindThoseOfTheSameTime(t *testing.T) {
+	c := newCluster(t)
+	from, topic := c.create(2, forever), testtopic.New(t)
+	c.put(nil, from, `0 1000 b {"op":"r","after":{},"source":{"snapshot":"last"}}`, `1 1000 a {"op":"r","after":{},"source":{"snapshot":"first"}}`)
+	c.must(c.merge(from, topic.Topic, ofEvents, MergeSettings{}))
+	if log := topic.Originals(); len(log) != 2 || string(log[1].Key) != "b" {
+		t.Errorf("the log is %v", log)
+	}
+}

@@ -37,6 +37,9 @@ func (q *queued) order() [2]int64 {
 	return q.Order()
 }
 
+// is reports whether the record is an event of a kind that no plain one has.
+func (q *queued) is(kind format.EventKind) bool { return q.whole != nil && q.whole.Event == kind }
+
 func (q *queued) truncates() bool { return q.whole != nil && q.whole.Truncates != nil }
 
 // keep gives a queued record the contents of d.decoded, in the memory of its load, and returns how many bytes that takes. err is that of a bad record.
