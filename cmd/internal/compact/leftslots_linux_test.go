@@ -68,6 +68,28 @@ func TestAMistakeInAnAddressDoesNotAdviseToDropTheSlot(t *testing.T) {
 	}
 }
 
+func TestAMistakeInTheNameOfATableDoesNotAdviseToDropTheSlot(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(slotSource)
+	for range 2 {
+		w.syncSources(strings.Replace(slotSource, "public.a", "public.aa", 1))
+		w.listsSlots("")
+		w.ahead += 5 * time.Hour
+	}
+}
+
+func TestTheAdviceForASlotOfAMissingDatabaseSaysHowToForgetIt(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(fileSource, slotSource)
+	w.syncSources(otherFileSource)
+	address, err := url.Parse(w.db.Address())
+	w.must(err)
+	command := strings.Replace(w.printedUnsubscribe(), fmt.Sprint(address.Port(), address.Path), fmt.Sprint(address.Port(), "/gone"), 1)
+	w.isRefused(command, "add --leave")
+	w.succeed("%s --leave", w.printedUnsubscribe())
+	w.listsSlots("")
+}
+
 func TestTheAdviceDoesNotDropASlotThatAnImportByHandShares(t *testing.T) {
 	w := newSlotWorld(t)
 	w.db.Query("insert into b values (1)")

@@ -26,7 +26,9 @@ type Change struct {
 	Cause   string `json:"cause,omitempty"`
 	Command string `json:"command,omitempty"`
 
-	predicate string
+	predicate  string
+	caveat     string // what a person must know before running the command
+	lostColumn string // the summary of that problem, if it is not the worst one
 }
 
 // The keys of the subjects that are no topics begin with a byte that no topic has.
@@ -88,6 +90,9 @@ func Withdrawn(announced map[string]string, met []Subject, isTopic func(string) 
 	return all
 }
 
+// HasStoreAlarm reports whether a failure of the store is among the announced problems.
+func HasStoreAlarm(announced map[string]string) bool { return announced[storeKey] != "" }
+
 // Troubled names the subjects that have problems.
 func Troubled(all []Judged) (keys []string) {
 	for _, j := range all {
@@ -116,9 +121,14 @@ func Changes(before map[string]string, all []Judged, unknown []Subject, isWhole 
 		if len(own) > 0 {
 			p := own[0]
 			change.Health, change.Cause, change.Command, change.predicate, announces = p.Kind, p.Summary, p.Command, p.predicate(), p.Kind
+			if i := slices.IndexFunc(own, func(p Problem) bool { return p.Cause == LostColumn }); i > 0 {
+				change.lostColumn = own[i].Summary
+			}
 			switch p.Cause {
 			case Backlog, CutFile: // a source with some progress takes turns between stuck and behind
 				announces = Behind
+			case AbandonedHold:
+				change.caveat = p.Remedy
 			case LostColumn: // each further column is news
 				announces += fmt.Sprintf("%s%08x", caseMark, crc32.ChecksumIEEE([]byte(p.Summary)))
 			}

@@ -51,7 +51,7 @@ func textOf(store string, changes []Change, quote func(string) string, most int)
 	for len(changes) > 0 && len(lines) < mostLines {
 		first := changes[0]
 		isAlike := func(c Change) bool {
-			return c.Topic != "" && c.Source == first.Source && c.Cause == first.Cause && c.predicate == first.predicate
+			return c.Topic != "" && c.Source == first.Source && c.Cause == first.Cause && c.predicate == first.predicate && c.lostColumn == first.lostColumn
 		}
 		others := changes[1:]
 		if first.Topic != "" {
@@ -62,11 +62,17 @@ func textOf(store string, changes []Change, quote func(string) string, most int)
 			line += ": " + quote(shorten(first.Cause, mostInCause))
 		}
 		line += "."
+		if first.lostColumn != "" {
+			line += " It has also lost a column: " + quote(shorten(first.lostColumn, mostInCause)) + "."
+		}
 		if more := len(changes) - len(others) - 1; more > 0 {
 			line += fmt.Sprintf(" The same holds for %d more.", more)
 		}
 		if first.Command != "" {
 			line += " Run " + code(first.Command) + "."
+		}
+		if first.caveat != "" {
+			line += " But " + quote(first.caveat) + "."
 		}
 		if len(lines) == 0 && store != "" {
 			line += " Store: " + quote(store)

@@ -64,3 +64,14 @@ func TestOneCauseIsOneLineAndManyFitDiscord(t *testing.T) {
 		t.Errorf("Discord gets %d characters", utf8.RuneCountInString(text))
 	}
 }
+
+func TestANotificationHasTheLostColumnsAndTheConditionsOfItsCommand(t *testing.T) {
+	changes, _ := Changes(nil, []Judged{
+		{Subject{Topic: "t"}, []Problem{{Kind: Failing, Summary: "a bad row"}, {Kind: Gone, Cause: LostColumn, Summary: "a is gone"}}},
+		{Subject{Hold: "s"}, []Problem{{Kind: Stale, Cause: AbandonedHold, Command: "compact unsubscribe", Remedy: "if it is a mistake, put it back"}}},
+	}, nil, true)
+	text := bodyFor(t, "http://127.0.0.1/hook", changes...)["text"].(string)
+	if !strings.Contains(text, "a is gone") || !strings.Contains(text, "put it back") {
+		t.Error(text)
+	}
+}

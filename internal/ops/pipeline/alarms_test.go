@@ -179,6 +179,18 @@ func TestAStoreThatCannotBeWrittenIsAnnouncedOnceAndSoIsItsRecovery(t *testing.T
 	w.Equal("the recovery", h.After(w.World, 200, pipeline.Env{}), "POST Ledgerfold: t is ok again.\nLedgerfold: the store is ok again.; GET")
 }
 
+func TestAStoreWhoseReportsCannotBeWrittenStaysFailingInAnIdleCycle(t *testing.T) {
+	h := pipelinetest.NewHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+", heartbeat: "+h.URL+", sources: [{from: s3://in/t/, key: id}]}")
+	w.putText("t/1.csv", "id,v\n1,a\n")
+	w.Equal("the first cycle", h.After(w.World, 200, pipeline.Env{}), "GET")
+	w.putText("t/2.csv", "id,v\n1,b\n")
+	withoutReports := pipeline.Env{Store: withoutPuts{w.Store, "lag/"}}
+	w.Equal("whether the store is named", strings.Contains(h.After(w.World, 200, withoutReports), "the store is failing"), true)
+	w.Equal("the next cycle", h.After(w.World, 200, withoutReports), "")
+	w.Equal("the recovery", h.After(w.World, 200, pipeline.Env{}), "POST Ledgerfold: the store is ok again.; GET")
+}
+
 func TestAnExportThatLosesAColumnIsListedOnce(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/t.csv, key: id, snapshot: true}]")
 	for i, step := range []struct {

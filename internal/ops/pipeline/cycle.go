@@ -274,6 +274,9 @@ func (c *cycle) conclude(work context.Context, results *results) (report Report,
 	var saveErr error
 	hasWritten := !c.DryRun && (c.Only == "" || results.count > 0)
 	if hasWritten {
+		if health.HasStoreAlarm(c.file.notifier(c.Env).recall(nil)) { // only a write shows that it has ended
+			c.board().Touch()
+		}
 		report.Sources, saveErr = c.board().Save(file.WithReserve(c.closing), c.Topics.Now())
 	}
 	if saveErr != nil {

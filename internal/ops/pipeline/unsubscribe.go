@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -40,7 +41,9 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 	reports, _ := lag.Read(ctx, hs.Store) // a damaged store must not keep a slot
 	known := reports.Holds()
 	var ended []lag.Hold
+	isReached := false
 	approve := func(found source.Slot) error {
+		isReached = true
 		h, isKnown := known[found.ID]
 		if isKnown {
 			ended = append(ended, h)
@@ -64,6 +67,9 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 	removed, err := drivers.Unsubscribe(ctx, topic, o, source.Env{Store: hs.Store}, approve)
 	isGone := errors.Is(err, source.ErrMissing)
 	if err != nil && !isGone {
+		if !isReached && exit.Of(err).Class == exit.Usage && len(hs.abandoned(ctx, reports, name)) > 0 {
+			err = source.Usagef("%w", err).WithHint("nothing was removed. If the database is gone, so are its slots: add --leave to the command")
+		}
 		return removed, err
 	}
 	for _, name := range append([]string{name}, removed...) {

@@ -122,6 +122,13 @@ func (b *Board) Published(topic string, now time.Time) {
 	}
 }
 
+// Touch makes Save write the report even if it has no news.
+func (b *Board) Touch() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hasNews = true
+}
+
 // Save ends the cycle. It returns the sources in the order of their topics, also with an error.
 func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()

@@ -117,7 +117,8 @@ func (holds Holds) sorted() []Hold {
 	return slices.CompactFunc(list, func(a, b Hold) bool { return a.ID == b.ID })
 }
 
-// Abandoned returns the holds that syncs have used, and that none of some topics uses any more.
+// Abandoned returns the holds that syncs have used, and that none of some topics uses any more. A source without a topic keeps the slot
+// of its address in use, because it may be an earlier source with a mistake in the name of its table.
 func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) {
 	holds := all.Holds()
 	if len(holds) == 0 {
@@ -130,8 +131,10 @@ func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) 
 			used[h.ID] = h
 		}
 	}
+	pending := all.Pending(topics, now)
 	for _, h := range holds.sorted() {
-		if _, isUsed := used[h.ID]; !isUsed {
+		mayBeUsed := h.Topic == "" && slices.ContainsFunc(pending, func(p Pending) bool { return p.From == h.From && p.Cause != "" })
+		if _, isUsed := used[h.ID]; !isUsed && !mayBeUsed {
 			h.IsReplaced = slices.ContainsFunc(used.Named(h.Name), func(other Hold) bool { return other.From == h.From })
 			abandoned = append(abandoned, h)
 		}
