@@ -39,10 +39,8 @@ func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Messag
 	b := newColumnBatch(values.Rows, values, keys)
 	b.first, b.last = first, last
 	c := b.columns
-	if txn := first.Txn; txn.Valid {
-		c.arrays[columnTxnMost].fill(int64(txn.V.Most), c.rows)
-		c.arrays[columnTxnLeast].fill(int64(txn.V.Least), c.rows)
-		b.tally.counts.InTxn = int64(c.rows)
+	if first.Txn.Valid {
+		b.setTxn(first.Txn.V)
 	}
 	if first.EventTime.Valid {
 		c.arrays[columnEvent].fill(int64(first.EventTime.V), c.rows)

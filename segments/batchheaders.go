@@ -15,7 +15,10 @@ import (
 // packages of this module.
 func NewBatchWith(rows int, values *shred.Batch, keys *shred.Array, h *headers.Columns) *Batch {
 	b := newColumnBatch(rows, values, keys)
-	b.setDeletes(h.Deletes)
+	b.setDeletes(h.Deletes, h.Deleter)
+	if h.Txn != nil {
+		b.setTxn(TxnID{Most: h.Txn[0], Least: h.Txn[1]})
+	}
 	b.setEvents(h)
 	b.setPublished(h.Published)
 	for row, lsn := range h.LSNs {
@@ -38,18 +41,39 @@ func (b *Batch) message(row int) (m Message) {
 	if m.Kind != KindTombstone {
 		m.Value = b.values.Value(row)
 	}
+	a := &b.columns.arrays
+	if producer := a[columnProducer].text(row); producer != nil {
+		m.Producer = Some(string(producer))
+	}
+	if a[columnTxnMost].isSet(row) {
+		m.Txn = Some(TxnID{Most: little.Uint64(a[columnTxnMost].data[8*row:]), Least: little.Uint64(a[columnTxnLeast].data[8*row:])})
+	}
 	return m
 }
 
-func (b *Batch) setDeletes(deletes []bool) {
+func (b *Batch) setDeletes(deletes []bool, producer string) {
 	kinds, counts := b.columns.arrays[columnKind].data, &b.tally.counts
+	name := []byte(producer)
 	for row, isDelete := range deletes {
-		if isDelete {
-			kinds[row] = byte(KindTombstone)
-			counts.Tombstones++
+		if !isDelete {
+			continue
+		}
+		kinds[row] = byte(KindTombstone)
+		counts.Tombstones++
+		if producer != "" {
+			addText(&b.columns.arrays[columnProducer], row, name)
 		}
 	}
 	counts.Messages -= counts.Tombstones
+	b.bytes += counts.Tombstones * int64(len(name))
+}
+
+// setTxn puts all rows into a transaction.
+func (b *Batch) setTxn(id TxnID) {
+	c := b.columns
+	c.arrays[columnTxnMost].fill(int64(id.Most), c.rows)
+	c.arrays[columnTxnLeast].fill(int64(id.Least), c.rows)
+	b.tally.counts.InTxn = int64(c.rows)
 }
 
 func (b *Batch) setEvents(h *headers.Columns) {

@@ -6,7 +6,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
 
-// PackBatch adds a batch of NewBatchWith to p, without its publish times and change ids. Like Batch, it is for the packages of this module.
+// PackBatch adds a batch of NewBatchWith to p, without its publish times, change ids, producers and transaction. Like Batch, it is for the packages of this module.
 func PackBatch(p *spill.Packed, b *Batch) {
 	var h headers.Columns
 	if !b.HasEqualHeaders() || b.tally.minEvent.Valid {

@@ -133,6 +133,9 @@ func TakeBatch(ctx context.Context, a *Appender, offer Offer) (bool, error) {
 	return true, a.passBatch(ctx, offer.ColumnBatch, false)
 }
 
+// Because says why the next records of Appender.Take are not part of a batch.
+func Because(a *Appender, why record.Reason) { a.input.paths.Because(why) }
+
 // passBatch adds the records of a batch, or counts them as duplicates.
 func (a *Appender) passBatch(ctx context.Context, b *record.ColumnBatch, isStored bool) error {
 	in := a.input
@@ -166,7 +169,8 @@ func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
 
 	rows, isFiltered := len(b.Lines), b.IsChange && a.settings.Fold == manifest.FoldAll
 	renewsKeys := b.IsChange && len(a.segment.stale) > 0
-	if b.Rows.HasEqualHeaders() && b.Event == record.NoEvent && !isFiltered && !renewsKeys {
+	hasOneEvent := b.Event == record.NoEvent || (b.Event == record.OtherEvent && b.IsBareNull == nil) // other kinds count with their publish times
+	if b.Rows.HasEqualHeaders() && hasOneEvent && !isFiltered && !renewsKeys {
 		rows = 1
 	}
 	var rec Record

@@ -6,12 +6,12 @@ import (
 )
 
 // ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message without a
-// position or a producer, and without an empty value. They agree in their transaction, and in all that is not in the message.
+// position or a sequence, and without an empty value. They agree in their transaction, and in all that is not in the message.
 //
 // It is never the only way to these records: a reader whose batch is not taken returns them one by one.
 type ColumnBatch struct {
 	Rows  *segments.Batch
-	Lines []int64 // Record.Line of each row; they increase
+	Lines []int64 // Record.Line of each row; they increase, or are all equal if no segment may end among the rows
 
 	// What all records have.
 	Types    *declared.Type

@@ -28,6 +28,13 @@ const (
 	FirstRows    Reason = "the first 16 kB of each file are read one by one, and so is an unended last line"
 	ComparedRows Reason = "the lines of a file that has changed are compared with those that were imported before"
 	BeforeImages Reason = "the rows of AWS DMS may change their keys, or have deletes that delete-when does not cover"
+	NoKey        Reason = "the table has no key"
+	NotUTF8      Reason = "the text of the database is not in UTF-8"
+	FewRows      Reason = "too few rows follow each other to be worth a batch"
+	FirstCopied  Reason = "the first rows of a snapshot are read one by one"
+	PartlyStored Reason = "an earlier import has stopped among these changes"
+	CommitMarker Reason = "the marker that ends an import of several commits is no row"
+	CheckedRows  Reason = "each row of the snapshot is compared with the topic, or with its erasures"
 
 	// Of some rows.
 	OddRow        Reason = "a row is bad, incomplete or has a warning"
@@ -41,6 +48,9 @@ const (
 	DroppedKey    Reason = "a key may be the value of a dropped column"
 	OddEvent      Reason = "there is a heartbeat, a TRUNCATE, a change of a key, or the beginning or end of a snapshot"
 	UnsentColumns Reason = "an event lacks columns that the database has not sent"
+	KeyChange     Reason = "an update changes a key, or a table is truncated"
+	OtherKey      Reason = "the changes were made under another key than the table has"
+	Reinserted    Reason = "a key is inserted again, and the stream lacks its delete"
 	WithSchema    Reason = "the events carry their schemas"
 	OlderSchema   Reason = "the records have an older schema, and get the fields of the newest one"
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
@@ -14,58 +15,98 @@ import (
 // change is a change in the spool that the topic lacks.
 type change struct {
 	pgoutput.Message
+	changePlace
 	layout *layout
+}
+
+// changePlace is where a change is in the stream.
+type changePlace struct {
 	commit manifest.PostgresCommit
 	number int64  // among the changes of the table in its transaction, from 0
 	index  uint64 // among all changes in the spool, from 0
 }
 
-// eachChange calls use for the changes after the cursor with which the import has begun.
-func (r *importer) eachChange(ctx context.Context, use func(*change) error) error {
+// changeReader follows the messages of a lane.
+type changeReader struct {
+	*importer
+	layouts map[uint32]*layout
+	change  change // between two messages, it has the place of the next change
+}
+
+func (r *importer) newChangeReader() changeReader {
+	return changeReader{importer: r, layouts: make(map[uint32]*layout)}
+}
+
+// isNew reports whether a change lies after the cursor with which the import has begun.
+func (r *importer) isNew(c *changePlace) bool {
 	from := &r.plan.next
-	if !r.lane.hasChangesFrom(from.Position) {
+	return c.commit.LSN > from.Position || (c.commit.LSN == from.Position && c.number >= from.Changes)
+}
+
+// read takes the next message, and calls use if that is a new change.
+func (r *changeReader) read(ctx context.Context, message []byte, use func(*change) error) error {
+	c := &r.change
+	if err := c.Parse(message); err != nil {
+		return err
+	}
+	switch c.Kind {
+	case pgoutput.Begin:
+		c.commit, c.number = c.Commit, 0
+		return nil
+	case pgoutput.Relation:
+		if err := decodeNames(ctx, r.feed.decoder, &c.Message); err != nil {
+			return err
+		}
+		r.layouts[c.Table] = r.layoutOfChanges(&c.Message)
 		return nil
 	}
-	layouts, widths := make(map[uint32]*layout), make(map[uint32]int)
-	var c change
-	for data, err := range r.lane.queue.all() {
+	c.layout = r.layouts[c.Table]
+	if c.Kind != pgoutput.Truncate && !c.HasWidth(c.layout.width) {
+		return fmt.Errorf("%w: a change of %s has other columns than its description", failure.ErrProtocol, r.definition.Name)
+	}
+	if r.isNew(&c.changePlace) {
+		if err := r.decodeChange(ctx, c); err != nil {
+			return err
+		}
+		if err := use(c); err != nil {
+			return err
+		}
+	}
+	if !r.truncatesParts(c) { // release 0.4.0 does not count these; repeating one before the next change deletes nothing
+		c.number++
+	}
+	c.index++
+	return nil
+}
+
+// readAll is read for many messages.
+func (r *changeReader) readAll(ctx context.Context, messages iter.Seq2[[]byte, error], use func(*change) error) error {
+	for message, err := range messages {
 		if err == nil {
-			err = c.Parse(data)
+			err = r.read(ctx, message, use)
 		}
 		if err != nil {
 			return err
 		}
-		switch c.Kind {
-		case pgoutput.Begin:
-			c.commit, c.number = c.Commit, 0
-			continue
-		case pgoutput.Relation:
-			if err := decodeNames(ctx, r.feed.decoder, &c.Message); err != nil {
-				return err
-			}
-			layouts[c.Table] = r.layoutOfChanges(&c.Message)
-			widths[c.Table] = len(c.Columns)
-			continue
-		}
-		c.layout = layouts[c.Table]
-		if !c.HasWidth(widths[c.Table]) {
-			return fmt.Errorf("%w: a change of %s has other columns than its description", failure.ErrProtocol, r.definition.Name)
-		}
-		isNew := c.commit.LSN > from.Position || (c.commit.LSN == from.Position && c.number >= from.Changes)
-		if isNew {
-			if err := r.decodeChange(ctx, &c); err != nil {
-				return err
-			}
-			if err := use(&c); err != nil {
-				return err
-			}
-		}
-		if !r.truncatesParts(&c) { // release 0.4.0 does not count these; repeating one before the next change deletes nothing
-			c.number++
-		}
-		c.index++
 	}
 	return nil
+}
+
+// eachChange calls use for the changes after the cursor with which the import has begun.
+func (r *importer) eachChange(ctx context.Context, use func(*change) error) error {
+	if !r.lane.hasChangesFrom(r.plan.next.Position) {
+		return nil
+	}
+	reader := r.newChangeReader()
+	return reader.readAll(ctx, r.lane.queue.all(), use)
+}
+
+// changeAdder adds the changes of an import. addChange is the definition, and changebatches.go adds most changes faster.
+type changeAdder struct {
+	changeReader
+	twins     twins
+	reinserts *reinserts
+	previous  manifest.PostgresCommit // of the last change that was added
 }
 
 // addChanges adds the changes of the window, and moves the cursor to its end.
@@ -80,35 +121,11 @@ func (r *importer) addChanges(ctx context.Context) error {
 		return err
 	}
 	defer reinserts.close()
-	var current manifest.PostgresCommit
-	err = r.eachChange(ctx, func(c *change) error {
-		if current.LSN != 0 && current != c.commit {
-			r.cursor.Last = current
-		}
-		current = c.commit
-		r.cursor.Position, r.cursor.Changes = c.commit.LSN, c.number
-		r.cursor.EventTime = max(r.cursor.EventTime, segments.Millis(c.commit.Micros/1000))
-		if err := r.nextStep(ctx, true); err != nil {
-			return err
-		}
-		r.checkKey(c)
-		if err := r.deleteIfReinserted(ctx, c, reinserts); err != nil {
-			return err
-		}
-		switch {
-		case r.truncatesParts(c):
-			return r.truncateParts(ctx, c.Tables)
-		case c.Kind == pgoutput.Truncate:
-			return r.truncate(ctx)
-		case len(c.layout.key) == 0:
-			return r.addKeyless(ctx, c, twins)
-		}
-		return r.addKeyed(ctx, c)
-	})
-	if err != nil {
-		return err
-	}
 	if r.lane.hasChangesFrom(r.plan.next.Position) {
+		adder := changeAdder{changeReader: r.newChangeReader(), twins: twins, reinserts: reinserts}
+		if err := adder.addSections(ctx); err != nil {
+			return err
+		}
 		r.cursor.Last = r.lane.last
 	}
 	r.cursor.Position, r.cursor.Changes = r.feed.window.end, 0
@@ -117,6 +134,42 @@ func (r *importer) addChanges(ctx context.Context) error {
 		r.cursor.FormerParts = nil
 	}
 	return nil
+}
+
+// addEach adds the changes among some messages one by one.
+func (a *changeAdder) addEach(ctx context.Context, messages iter.Seq2[[]byte, error]) error {
+	return a.readAll(ctx, messages, func(c *change) error { return a.addChange(ctx, c) })
+}
+
+func (a *changeAdder) addChange(ctx context.Context, c *change) error {
+	c.moveBefore(&a.cursor, &a.previous)
+	if err := a.nextStep(ctx, true); err != nil {
+		return err
+	}
+	a.checkKey(c)
+	if err := a.deleteIfReinserted(ctx, c, a.reinserts); err != nil {
+		return err
+	}
+	switch {
+	case a.truncatesParts(c):
+		return a.truncateParts(ctx, c.Tables)
+	case c.Kind == pgoutput.Truncate:
+		return a.truncate(ctx)
+	case len(c.layout.key) == 0:
+		return a.addKeyless(ctx, c, a.twins)
+	}
+	return a.addKeyed(ctx, c)
+}
+
+// moveBefore moves a cursor to before the change, and gives it the change's event time. previous is the transaction of the change before,
+// or zero, and becomes that of this one.
+func (p *changePlace) moveBefore(cursor *manifest.Postgres, previous *manifest.PostgresCommit) {
+	if previous.LSN != 0 && *previous != p.commit {
+		cursor.Last = *previous
+	}
+	*previous = p.commit
+	cursor.Position, cursor.Changes = p.commit.LSN, p.number
+	cursor.EventTime = max(cursor.EventTime, segments.Millis(p.commit.Micros/1000))
 }
 
 // fillFromOld gives the new row of an update the unsent values that the old row has.

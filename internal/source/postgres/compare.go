@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 
+	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -349,6 +350,7 @@ func (c *comparison) addOneByOne(ctx context.Context, ids []string, d *differenc
 		if err := c.nextStep(ctx, false); err != nil {
 			return err
 		}
+		c.because(input.CheckedRows)
 		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, how); err != nil {
 			return err
 		}

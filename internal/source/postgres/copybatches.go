@@ -29,11 +29,12 @@ type partCopy struct {
 	mayPause bool
 	how      difference // of all rows, as far as addCopied has to know
 
-	mostBytes  int64  // of a batch; 0 if there are none
-	mostRows   int    // of a batch; 0 until the first rows have shown their size
-	alone      int    // rows that addAlone has had
-	valueBytes int64  // of the first rows
-	last       uint64 // id of the last row that was added
+	whyNone    input.Reason // why each row needs a decision, or ""
+	mostBytes  int64        // of a batch; 0 if there are none
+	mostRows   int          // of a batch; 0 until the first rows have shown their size
+	alone      int          // rows that addAlone has had
+	valueBytes int64        // of the first rows
+	last       uint64       // id of the last row that was added
 	filling    *batchChunk
 	making     *ahead.Pool[*batchChunk]
 	spare      []*batchChunk
@@ -67,11 +68,17 @@ func (r *importer) fetched(l *layout) []field {
 func (c *partCopy) copy(ctx context.Context, part catalog.Part, takes func(*scannedRow) (bool, error)) error {
 	defer c.making.Close()
 	use := func(rows server.Rows, count int) error { return c.add(ctx, rows, count) }
-	needsDecisions := len(c.layout.key) == 0 || c.start.ErasedIn != 0 || c.audit.suspect[c.part] || c.feed.decoder != nil
-	if takes != nil {
-		use, needsDecisions, c.how = c.filtered(ctx, takes), false, rowMigrated
+	switch {
+	case takes != nil:
+		use, c.how = c.filtered(ctx, takes), rowMigrated
+	case len(c.layout.key) == 0:
+		c.whyNone = input.NoKey
+	case c.feed.decoder != nil:
+		c.whyNone = input.NotUTF8
+	case c.start.ErasedIn != 0 || c.audit.suspect[c.part]:
+		c.whyNone = input.CheckedRows
 	}
-	if !needsDecisions {
+	if c.whyNone == "" {
 		c.mostBytes = appender.BatchBytesOf(c.run)
 	}
 	err := c.scans.scan(ctx, part, c.last, c.fields, use)
@@ -163,6 +170,11 @@ func (c *partCopy) addAlone(ctx context.Context, row server.Rows) error {
 	if err := c.flush(ctx); err != nil {
 		return err
 	}
+	why := input.LargeRows
+	if c.alone < leastBatchRows {
+		why = input.FirstCopied
+	}
+	c.because(cmp.Or(c.whyNone, why))
 	err := c.addEach(ctx, row)
 	c.alone++
 	if c.alone <= leastBatchRows {
@@ -172,10 +184,6 @@ func (c *partCopy) addAlone(ctx context.Context, row server.Rows) error {
 		c.mostRows = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
 	}
 	return err
-}
-
-func (c *partCopy) batching() rows.Batching {
-	return rows.Batching{Setting: c.run.Settings().BatchBytes, MostBytes: c.mostBytes, SkipsJSON: c.run.Version().ColumnChecksums != ""}
 }
 
 // flush adds all rows that were taken.
@@ -189,6 +197,9 @@ func (c *partCopy) flush(ctx context.Context) error {
 		}
 	}
 	defer c.filling.reset()
+	if c.filling.rows > 0 {
+		c.because(input.FewRows)
+	}
 	return c.addEach(ctx, c.filling.data)
 }
 
@@ -217,14 +228,16 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	if c.mayPause && c.to.Env.Stop != nil && c.to.Env.Stop() {
 		return errPaused
 	}
-	if chunk.batch == nil || chunk.firstID <= c.last || chunk.batch.Bytes() > c.mostBytes {
+	switch {
+	case chunk.batch == nil || chunk.firstID <= c.last:
+		c.because(input.NoColumns)
+		return c.addEach(ctx, chunk.data)
+	case chunk.batch.Bytes() > c.mostBytes:
+		c.because(input.LargeRows)
 		return c.addEach(ctx, chunk.data)
 	}
 
-	b := input.ColumnBatch{Rows: chunk.batch, Lines: make([]int64, chunk.rows), Event: c.event()}
-	for i := range b.Lines {
-		b.Lines[i] = c.line + 1 + int64(i)
-	}
+	b := input.ColumnBatch{Rows: chunk.batch, Lines: rows.LinesFrom(c.line+1, chunk.rows), Event: c.event()}
 	valueBytes := chunk.batch.Shredded().Bytes()
 	c.state.isOpen = true
 	isTaken, err := appender.TakeBatch(ctx, c.run, appender.Offer{ColumnBatch: &b})

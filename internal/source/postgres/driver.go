@@ -16,6 +16,8 @@
 //	former.go      the topics of tables that were dropped or renamed
 //	table.go       the source.Source; importer.go is one import, with its cursor and its transaction
 //	changes.go     the messages of changes; keyless.go has those of tables without a key, and unsent.go the large columns
+//	runs.go        the columns of plain changes, for each section of sections.go; changebatches.go adds them as batches
+//	early.go       makes these columns while the stream goes on
 //	truncate.go    the deletes of a TRUNCATE; bounds.go tells which keys belong into a partition
 //	text.go        rows with text that cannot be converted to UTF-8
 //	copiers.go     the connections that read the snapshot

@@ -44,12 +44,10 @@ func (r *importer) isNewPartition(part uint32) bool {
 	return r.state.cursor != nil && r.definition.IsPartitioned() && !slices.Contains(r.state.cursor.Table.PartOIDs, part)
 }
 
-// endErasure notes that a message shows that the database no longer has the erased row of its key, if there was one.
-func (r *importer) endErasure(ctx context.Context, m *segments.Message) error {
-	if m.Value == nil && !m.Producer.Valid {
-		return nil
-	}
-	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), m.Key)
+// endErasure notes that the database no longer has the erased row of a key, if there was one. A message with a value shows that, and so does
+// a delete with a producer.
+func (r *importer) endErasure(ctx context.Context, key []byte) error {
+	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), key)
 	if isErased && !r.hasEnded(erasure) {
 		r.endedErasures.add(erasure.Digest)
 	}

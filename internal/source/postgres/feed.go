@@ -34,7 +34,8 @@ type feed struct {
 	useless  *server.Slot // the slot as it was when the catalog showed that it cannot be read, or nil
 	retained int64        // bytes of WAL
 	spool    *spool
-	isCut    bool // the time was too short to read through the end of the log
+	early    *earlyDecoding // nil until a stream begins
+	isCut    bool           // the time was too short to read through the end of the log
 
 	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
 	snapshotErr error
@@ -275,6 +276,8 @@ const maxSpoolBytes = 256 << 20
 // stream reads the changes of the window into the spool. If they are too many for this cycle, the window ends earlier.
 func (f *feed) stream(ctx context.Context) error {
 	f.spool.close()
+	f.early = newEarlyDecoding(f.maxMemory())
+	f.spool.onLarge = f.early.giveUp
 	r := f.newRouter(ctx)
 	for _, t := range f.members {
 		t.lane = &lane{table: t.definition, record: t.loaded.record(t.definition.OID), from: f.window.end}
@@ -284,6 +287,9 @@ func (f *feed) stream(ctx context.Context) error {
 			t.lane.from = next.Position
 			t.lane.former, t.lane.taken = next.FormerParts, t.takenParts(next.FormerParts)
 			r.add(t.lane)
+			if !f.pass.IsDryRun && !f.pass.IsResync { // these may import no changes
+				t.decodeEarly(f.early)
+			}
 		}
 	}
 	if len(r.lanes) == 0 || f.window.confirmed >= f.window.end {
@@ -332,6 +338,7 @@ func (f *feed) route(ctx context.Context, r *router, from manifest.LSN, isEnough
 		return errSlotMoved
 	}
 	reached, err := r.read(stream, f.window.end, isEnough)
+	f.early.wait()
 	if err != nil {
 		stream.Close()
 		return f.explainStream(ctx, err)

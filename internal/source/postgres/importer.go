@@ -10,6 +10,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
@@ -183,6 +185,7 @@ func (r *importer) addAll(ctx context.Context) error {
 // complete ends the transaction of the topic, if one is open.
 func (r *importer) complete(ctx context.Context) error {
 	if r.state.isOpen {
+		r.because(input.CommitMarker)
 		r.line++
 		marker := format.Record{Line: r.line, Kind: segments.KindCommit, Txn: r.state.txn}
 		marker.Mark = segments.Some(r.state.txn.Least) // so the topic keeps one interval for all that have ended
@@ -196,18 +199,39 @@ func (r *importer) complete(ctx context.Context) error {
 
 // nextStep begins a change or a copied row. A segment, and the import, can end between two steps of a transaction of the topic.
 func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
-	const checkEvery = 1024
 	r.steps++
-	if r.usesTxn || r.isSplit || r.line == 0 {
+	if r.maySplit() || r.line == 0 {
 		r.line++
 	}
-	if r.steps%checkEvery != 0 {
+	if r.steps%stepsPerCheck != 0 {
 		return nil
 	}
-	if mayPause && (r.usesTxn || r.isSplit) && r.to.Env.Stop != nil && r.to.Env.Stop() {
+	if mayPause && r.isTimeToPause() {
 		return errPaused
 	}
 	return ctx.Err()
+}
+
+// stepsPerCheck is after how many steps an import asks whether to pause. So each import takes at least about so many.
+const stepsPerCheck = 1024
+
+// maySplit reports whether the import may take several commits.
+func (r *importer) maySplit() bool { return r.usesTxn || r.isSplit }
+
+func (r *importer) isTimeToPause() bool {
+	return r.maySplit() && r.to.Env.Stop != nil && r.to.Env.Stop()
+}
+
+// batching returns the batches that the appender takes. Their MostBytes is 0 if it takes none.
+func (r *importer) batching() rows.Batching {
+	return rows.Batching{Setting: r.run.Settings().BatchBytes, MostBytes: appender.BatchBytesOf(r.run), SkipsJSON: r.run.Version().ColumnChecksums != ""}
+}
+
+// because says why the next rows are added one by one, unless the appender takes no batches at all.
+func (r *importer) because(why input.Reason) {
+	if appender.BatchBytesOf(r.run) > 0 {
+		appender.Because(r.run, why)
+	}
 }
 
 // add adds a message, which is a delete if value is nil. omission may be nil.
@@ -215,14 +239,20 @@ func (r *importer) add(ctx context.Context, key, value []byte, omission *format.
 	return r.take(ctx, append(r.messages[:0], r.messageOf(key, value)), omission)
 }
 
-// addDelete adds the delete of a row that the table no longer has. One under a row filter may stand for an update that hides the row, and
-// one that clears the topic for a row that is copied next.
+// addDelete adds the delete of a row that the table no longer has.
 func (r *importer) addDelete(ctx context.Context, key []byte) error {
 	m := r.messageOf(key, nil)
-	if !r.definition.HasFilter() && !r.cursor.Copy.Clears {
-		m.Producer = segments.Some(primarykey.Deleter)
-	}
+	m.Producer = r.deleter()
 	return r.take(ctx, append(r.messages[:0], m), nil)
+}
+
+// deleter returns the producer of such deletes. They have none under a row filter, where one may stand for an update that hides the row, or
+// while the topic is cleared for rows that are copied next.
+func (r *importer) deleter() (producer segments.Null[string]) {
+	if r.definition.HasFilter() || r.cursor.Copy.Clears {
+		return producer
+	}
+	return segments.Some(primarykey.Deleter)
 }
 
 // addMove adds an update that gives a row the key r.key. As in a re-keying, the delete of the old key and the value share an entry,
@@ -258,7 +288,9 @@ func (r *importer) take(ctx context.Context, messages []segments.Message, omissi
 	r.bytes += int64(len(messages[len(messages)-1].Value))
 	err := r.run.Take(ctx, rec) // it may commit the earlier messages, and their mark must lack these
 	for i := 0; err == nil && r.start.ErasedIn > 0 && i < len(messages); i++ {
-		err = r.endErasure(ctx, &messages[i])
+		if m := &messages[i]; m.Value != nil || m.Producer.Valid {
+			err = r.endErasure(ctx, m.Key)
+		}
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 type layout struct {
 	fields []field
 	key    []field // empty: the rows have no key
+	width  int     // columns of a row, with the dropped ones
 
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
@@ -45,7 +46,7 @@ func newField(name string, typ pgtype.Type, at int) field {
 
 // newLayout returns the layout of rows with some columns. The dropped ones are left out of values.
 func newLayout(all []field, key, drop []string) *layout {
-	l := &layout{fits: true, hasTableKey: true}
+	l := &layout{width: len(all), fits: true, hasTableKey: true}
 	for _, name := range key {
 		l.key = append(l.key, all[slices.IndexFunc(all, func(f field) bool { return f.name == name })])
 	}

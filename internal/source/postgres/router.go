@@ -26,6 +26,15 @@ type lane struct {
 	first, last    manifest.PostgresCommit // of the queue
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
 
+	// The queue is divided into sections; see sections.go.
+	sections    []*section // that have ended
+	endedChunks int        // which these have
+	open        *section
+
+	// These are nil unless sections are decoded while they arrive; see early.go.
+	decodeEarly  func(s *section, buffered framed)
+	earlyDecoder *runDecoder
+
 	// misfit is the last transaction that shows what the catalog no longer does, or 0: other columns or another key, a partition that has come
 	// and gone, a label of an enum, or that the table was a partition itself. The table then needs a repair, as it does for a new row that
 	// lacks values.
@@ -294,7 +303,7 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 		return true, nil
 	}
 	l.last = r.commit
-	return true, l.queue.add(r.begin)
+	return true, l.add(r.begin)
 }
 
 func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
@@ -313,7 +322,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 		for _, name := range rel.misnamed {
 			l.misnamed[name] = true
 		}
-		if err := l.queue.add(rel.message); err != nil {
+		if err := l.add(rel.message); err != nil {
 			return err
 		}
 	}
@@ -327,7 +336,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	l.truncates.noteChange(&r.message, r.xid)
 	l.changes++
 	l.bytes += int64(len(data))
-	return l.queue.add(data)
+	return l.add(data)
 }
 
 // addTruncate queues a TRUNCATE for each lane of its tables and partitions, once.
@@ -345,7 +354,7 @@ func (r *router) addTruncate(data []byte) error {
 			isQueued[l] = true
 			l.truncates.note(l, r.message.Tables, r.xid)
 			l.changes++
-			if err := l.queue.add(data); err != nil {
+			if err := l.add(data); err != nil {
 				return err
 			}
 		}

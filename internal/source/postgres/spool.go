@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
 
@@ -18,9 +20,13 @@ type spool struct {
 	queues   []*queue
 	buffered int // capacity of the buffers of all queues
 	room     []byte
+
+	onLarge func() // is called for a message that may need all of the memory; it may be nil
+
+	sectionBytes int // of lanes, if it is less than the constant; 0 otherwise
 }
 
-const chunkBytes, bufferedBytes = 1 << 20, 8 << 20
+const chunkBytes, bufferedBytes = 3 << 19, 8 << 20
 
 // queue has the messages of one table, each behind its length.
 type queue struct {
@@ -30,9 +36,10 @@ type queue struct {
 }
 
 type chunk struct {
-	offset int64
-	size   int
-	isBare bool // it is one large message as it came
+	offset    int64
+	size      int
+	plainSize int
+	isBare    bool // it is one large message as it came
 }
 
 func (s *spool) newQueue() *queue {
@@ -77,10 +84,13 @@ func (q *queue) add(message []byte) error {
 
 // addLarge makes a message a chunk of its own. The buffer and the compression would each take another copy of it.
 func (q *queue) addLarge(message []byte) error {
+	if q.spool.onLarge != nil {
+		q.spool.onLarge()
+	}
 	if err := q.flush(); err != nil {
 		return err
 	}
-	return q.write(message, true)
+	return q.write(message, chunk{plainSize: len(message), isBare: true})
 }
 
 // flush writes the buffer as a chunk, and keeps its memory for the next one.
@@ -90,12 +100,13 @@ func (q *queue) flush() error {
 		return nil
 	}
 	s.room = s2.Encode(s.room[:cap(s.room)], q.buffer)
+	c := chunk{plainSize: len(q.buffer)}
 	q.buffer = q.buffer[:0]
-	return q.write(s.room, false)
+	return q.write(s.room, c)
 }
 
 // write adds a chunk to the file.
-func (q *queue) write(data []byte, isBare bool) (err error) {
+func (q *queue) write(data []byte, c chunk) (err error) {
 	s := q.spool
 	if s.file == nil {
 		if s.file, err = spill.NewFile(); err != nil {
@@ -105,39 +116,54 @@ func (q *queue) write(data []byte, isBare bool) (err error) {
 	if _, err := s.file.Write(data); err != nil {
 		return err
 	}
-	q.chunks = append(q.chunks, chunk{s.size, len(data), isBare})
+	c.offset, c.size = s.size, len(data)
+	q.chunks = append(q.chunks, c)
 	s.size += int64(len(data))
 	return nil
 }
 
 // all yields the messages. Each is valid until the next one.
-func (q *queue) all() iter.Seq2[[]byte, error] {
+func (q *queue) all() iter.Seq2[[]byte, error] { return q.from(0).all() }
+
+// extent is some messages of a queue. Its chunks can be read while the queue grows.
+type extent struct {
+	file   *spill.File
+	chunks []chunk
+	buffer framed // what comes after the chunks
+}
+
+// from returns the messages from a chunk on.
+func (q *queue) from(chunk int) extent {
+	e := extent{file: q.spool.file, chunks: q.chunks[chunk:]}
+	if len(q.buffer) > 0 {
+		e.buffer = q.buffer
+	}
+	return e
+}
+
+// all is queue.all.
+func (e extent) all() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		yieldAll := func(data []byte) bool {
-			for len(data) > 0 {
-				size, from := binary.Uvarint(data)
-				if !yield(data[from:from+int(size)], nil) {
+		yieldAll := func(data framed) bool {
+			for message := range data.all() {
+				if !yield(message, nil) {
 					return false
 				}
-				data = data[from+int(size):]
 			}
 			return true
 		}
-		var packed, data []byte
-		for _, c := range q.chunks {
-			packed = append(packed[:0], make([]byte, c.size)...)
-			_, err := q.spool.file.ReadAt(packed, c.offset)
-			if err == nil && !c.isBare {
-				data, err = s2.Decode(data[:cap(data)], packed)
-			}
+		var data []byte
+		for _, c := range e.chunks {
+			var err error
+			data, err = e.appendChunk(data[:0], c)
 			if err != nil {
-				yield(nil, fmt.Errorf("read the temporary file with the changes: %w", err))
+				yield(nil, err)
 				return
 			}
 			var goesOn bool
 			if c.isBare {
-				goesOn = yield(packed, nil)
-				packed = nil // the next chunks must not keep its memory
+				goesOn = yield(data, nil)
+				data = nil // the next chunks must not keep its memory
 			} else {
 				goesOn = yieldAll(data)
 			}
@@ -145,6 +171,67 @@ func (q *queue) all() iter.Seq2[[]byte, error] {
 				return
 			}
 		}
-		yieldAll(q.buffer)
+		yieldAll(e.buffer)
+	}
+}
+
+// load reads all messages into the memory of data. No chunk is bare.
+func (e extent) load(data *framed) (err error) {
+	*data = (*data)[:0]
+	for _, c := range e.chunks {
+		*data, err = e.appendChunk(*data, c)
+		if err != nil {
+			return err
+		}
+	}
+	*data = append(*data, e.buffer...)
+	return nil
+}
+
+var compressedRooms = sync.Pool{New: func() any { return new([]byte) }}
+
+// appendChunk adds the contents of a chunk.
+func (e extent) appendChunk(dst []byte, c chunk) (_ []byte, err error) {
+	from := len(dst)
+	dst = resized(dst, from+c.plainSize)
+	if c.isBare {
+		_, err = e.file.ReadAt(dst[from:], c.offset)
+	} else {
+		room := compressedRooms.Get().(*[]byte)
+		defer compressedRooms.Put(room)
+		*room = resized((*room)[:0], c.size)
+		_, err = e.file.ReadAt(*room, c.offset)
+		if err == nil {
+			_, err = s2.Decode(dst[from:], *room)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the temporary file with the changes: %w", err)
+	}
+	return dst, nil
+}
+
+// resized returns b with a length that is no less than it has, without clearing the new bytes.
+func resized(b []byte, length int) []byte { return slices.Grow(b, length-len(b))[:length] }
+
+// framed is messages, each behind its length.
+type framed []byte
+
+// cut returns the first message and the others.
+func (f framed) cut() (message []byte, rest framed) {
+	size, from := binary.Uvarint(f)
+	return f[from : from+int(size)], f[from+int(size):]
+}
+
+// all is queue.all, without an error.
+func (f framed) all() iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for rest := f; len(rest) > 0; {
+			var message []byte
+			message, rest = rest.cut()
+			if !yield(message, nil) {
+				return
+			}
+		}
 	}
 }

@@ -31,7 +31,8 @@ type table struct {
 	omitsInherited bool     // likewise
 	unknownDrops   []string // columns to drop that no table of its pattern has
 
-	loaded   state // of the topic when the feed read it
+	loaded   state             // of the topic when the feed read it
+	settings manifest.Settings // likewise
 	loadErr  error
 	pending  pendingDrop // of the record when the feed read it
 	hasLeft  bool        // the publication, during the cycle
@@ -60,6 +61,9 @@ func (t *table) load(ctx context.Context) {
 	m, t.loadErr = t.Latest(ctx)
 	if t.loadErr == nil {
 		t.loaded, t.loadErr = stateOf(ctx, m, t.feed.progress)
+	}
+	if m != nil {
+		t.settings = m.Settings
 	}
 }
 

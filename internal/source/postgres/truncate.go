@@ -320,6 +320,14 @@ func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncate
 	return err
 }
 
+// isBefore reports whether the next of them has a lower index, or cannot be read.
+func (re *reinserts) isBefore(index uint64) bool {
+	if re.read == nil || re.err == io.EOF {
+		return false
+	}
+	return re.err != nil || re.next.Key[0] < index
+}
+
 // deleteIfReinserted adds the delete that must have come before a change, if that is one of reinserts.
 func (r *importer) deleteIfReinserted(ctx context.Context, c *change, re *reinserts) error {
 	if re.read == nil || re.err == io.EOF {

@@ -12,6 +12,9 @@ const None = math.MinInt64
 // Columns has an entry for each row in each of its lists, unless that list is nil. Times are milliseconds since 1970, or None.
 type Columns struct {
 	Deletes []bool
+	Deleter string // the producer of the deletes, if they have one
+
+	Txn *[2]uint64 // the two halves of the transaction of all rows, or nil
 
 	Events     []int64
 	EventNanos []int32 // within the millisecond

@@ -155,20 +155,31 @@ type input struct {
 	isBad bool
 }
 
+// row keeps its place in a local variable, because it runs for each value of the stream.
 func (in *input) row(values []Value) []Value {
-	for count := in.uint16(); count > 0 && !in.isBad; count-- {
-		var v Value
-		switch in.byte() {
-		case 'n':
-		case 'u':
-			v.IsUnsent = true
-		case 't':
-			v.Text = in.take(in.uint32())
-		default:
-			in.isBad = true
+	const textHeader = 5 // the tag and the length
+	count := in.uint16()
+	data, at := in.rest, 0
+	for ; count > 0 && at < len(data); count-- {
+		tag := data[at]
+		if tag == 'n' || tag == 'u' {
+			values = append(values, Value{IsUnsent: tag == 'u'})
+			at++
+			continue
 		}
-		values = append(values, v)
+		from := at + textHeader
+		if tag != 't' || from > len(data) {
+			break
+		}
+		size := binary.BigEndian.Uint32(data[at+1 : from])
+		if uint64(size) > uint64(len(data)-from) {
+			break
+		}
+		at = from + int(size)
+		values = append(values, Value{Text: data[from:at:at]})
 	}
+	in.rest = data[at:]
+	in.isBad = in.isBad || count > 0
 	return values
 }
 

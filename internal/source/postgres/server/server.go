@@ -5,7 +5,7 @@
 //	session.go    the settings of a session, and the timeouts that protect the server from a cycle that has vanished
 //	rows.go       large results, whose rows are decoded apart from their connection
 //	encoding.go   text from a database that is not in UTF-8
-//	slot.go       slots and snapshots; stream.go reads and advances a slot
+//	slot.go       slots and snapshots; stream.go reads and advances a slot, and paced_linux.go lets its changes gather
 //	sameserver.go how all connections of a cycle reach one server
 //	point.go      snapshots that need no slot, and their order
 //	claim.go      how overlapping cycles keep each other from advancing a slot too far
@@ -105,10 +105,14 @@ func (a Address) connectToAny(ctx context.Context, replicates bool) (*Conn, erro
 			return nil, net.ErrClosed
 		}
 		conn, err := a.config.DialFunc(ctx, network, address)
-		if err == nil {
-			reached = address
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		reached = address
+		if replicates {
+			return paced(conn), nil
+		}
+		return conn, nil
 	}
 	var messages *messageReader
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
