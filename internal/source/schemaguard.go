@@ -53,7 +53,7 @@ type schemaGuard struct {
 
 // reader is how the newest schema reads the records of another one.
 type reader struct {
-	rules *evolution.Rules // nil: as they are
+	rules evolution.Chain // nil: as they are
 	types *declared.Type
 }
 
@@ -107,13 +107,10 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		return true, nil
 	}
 	if newest != nil && !own.Follows(newest) {
-		switch {
-		case own.ID == newest.ID && own.Rules.Equal(newest.Rules):
+		if own.ID == newest.ID && own.Rules.Equal(newest.Rules) {
 			g.pass(rec, nil)
-		case m.Settings.Fold == manifest.FoldPartial:
-			g.pass(rec, newest.ForOlder().ForUpdates())
-		default:
-			g.pass(rec, newest.ForOlder())
+		} else {
+			g.pass(rec, newest.ChainFrom(own, m.Settings.Fold == manifest.FoldPartial))
 		}
 		return true, nil
 	}
@@ -156,9 +153,9 @@ func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolutio
 	for _, c := range conditions {
 		names = append(names, c.Path)
 	}
-	renames := []*evolution.Rules{rules}
+	renames := []evolution.Chain{{rules}}
 	if newest != nil && own.IsLike(newest) {
-		renames = append(renames, newest.ForOlder())
+		renames = append(renames, newest.ChainFrom(own, false))
 		for _, name := range slices.Concat(own.Fields, newest.Fields) {
 			names = append(names, mapping.Path{name})
 		}
@@ -175,7 +172,7 @@ func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolutio
 	return nil
 }
 
-func (g *schemaGuard) pass(rec *format.Record, rules *evolution.Rules) {
+func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 	r := &reader{rules: rules, types: new(rules.ApplyToType(*rec.Types))}
 	if g.rules == nil {
 		g.rules = make(map[*evolution.Schema]*reader)

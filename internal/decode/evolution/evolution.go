@@ -4,7 +4,6 @@ package evolution
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"hash/crc32"
@@ -31,8 +30,8 @@ type Schema struct {
 	// Replaced has the checksums of the rules of the schemas that were the newest before this one.
 	Replaced []uint32 `json:"replaced,omitempty"`
 
-	// Inherited are the Rules with the aliases that only those schemas had, or nil if there are none.
-	Inherited *Rules `json:"inherited,omitzero"`
+	// Renames has the aliases of those schemas, the oldest first.
+	Renames []Rename `json:"renames,omitempty"`
 }
 
 // IsLike reports whether two schemas are versions of one record.
@@ -58,54 +57,11 @@ func (s *Schema) Replace(other *Schema) {
 	if other == nil {
 		return
 	}
-	if all := s.Rules.withAliasesOf(other.ForOlder(), s.Fields); !all.Equal(s.Rules) {
-		s.Inherited = all
-	}
+	s.Renames = other.allRenames()
 	s.Replaced = other.Replaced
 	if sum := other.Rules.checksum(); !other.Rules.Equal(s.Rules) && !slices.Contains(s.Replaced, sum) {
 		s.Replaced = append(slices.Clip(s.Replaced), sum)
 	}
-}
-
-// ForOlder returns the rules for the records of older schemas. Stored rows have followed each rename of a field, so these records must do
-// the same, even if the newest schema names only the last one. The result may be nil.
-func (s *Schema) ForOlder() *Rules { return cmp.Or(s.Inherited, s.Rules) }
-
-// withAliasesOf returns the rules with the aliases that earlier ones have for the same fields. names are those of all fields, if they are
-// known. A name that is in use again is no alias. r and earlier may be nil.
-func (r *Rules) withAliasesOf(earlier *Rules, names []string) *Rules {
-	if earlier == nil || (r == nil && names == nil) {
-		return r
-	}
-	all := new(Rules)
-	if r != nil {
-		all.Fields, all.Each = slices.Clone(r.Fields), r.Each.withAliasesOf(earlier.Each, nil)
-	}
-	for _, was := range earlier.Fields {
-		name := was.Name
-		if !slices.Contains(names, name) {
-			name = r.NewPath([]string{name})[0]
-		}
-		isTaken := func(alias string) bool { return alias == name || slices.Contains(names, alias) || r.names(alias) }
-		aliases := slices.DeleteFunc(slices.Clone(was.Aliases), isTaken)
-		at := slices.IndexFunc(all.Fields, func(f Field) bool { return f.Name == name })
-		switch {
-		case at >= 0:
-			f := &all.Fields[at]
-			f.Aliases, f.Inner = append(slices.Clip(f.Aliases), aliases...), f.Inner.withAliasesOf(was.Inner, nil)
-		case len(aliases) > 0 && slices.Contains(names, name):
-			all.Fields = append(all.Fields, Field{Name: name, Aliases: aliases})
-		}
-	}
-	if all.Fields == nil && all.Each == nil {
-		return r
-	}
-	return all
-}
-
-// names reports whether a field has a name or an alias. r may be nil.
-func (r *Rules) names(name string) bool {
-	return r != nil && slices.ContainsFunc(r.Fields, func(f Field) bool { return f.Name == name || slices.Contains(f.Aliases, name) })
 }
 
 // Rules describe a record, a list or a map. They have only what changes anything.

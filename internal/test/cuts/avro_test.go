@@ -96,6 +96,7 @@ type avroField struct {
 }
 
 // evolve returns the next version of some fields. It renames one or adds one, and may use a name again that an earlier field has had.
+// It may also forget the aliases of a field.
 func evolve(r *rand.Rand, fields []avroField) []avroField {
 	name := pick(r, slices.DeleteFunc([]string{"a", "b", "c", "d", "e", "f", "g"}, func(name string) bool {
 		return slices.ContainsFunc(fields, func(f avroField) bool { return f.Name == name })
@@ -103,6 +104,9 @@ func evolve(r *rand.Rand, fields []avroField) []avroField {
 	fields = slices.Clone(fields)
 	for i := range fields {
 		fields[i].Aliases = slices.DeleteFunc(slices.Clone(fields[i].Aliases), func(alias string) bool { return alias == name })
+	}
+	if forgets := &fields[r.IntN(len(fields))]; r.IntN(2) == 0 {
+		forgets.Aliases = nil
 	}
 	if r.IntN(2) == 0 {
 		return append(fields, avroField{Name: name, Type: "string", Default: "no " + name})
@@ -129,7 +133,8 @@ func resolve(row [][2]string, fields []avroField) [][2]string {
 	return row
 }
 
-// avroRenames has random versions of a schema. Each begins in its turn, while a producer may still use the one before it.
+// avroRenames has random versions of a schema. Each begins in its turn, while a producer may still use any earlier one. A row
+// follows each rename after its own version, whenever it arrives.
 func avroRenames(r *rand.Rand) input {
 	versions := [][]avroField{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
 	var records []record
@@ -143,7 +148,7 @@ func avroRenames(r *rand.Rand) input {
 				stored[key] = resolve(row, versions[id-1])
 			}
 		} else if id > 1 && r.IntN(3) == 0 {
-			id--
+			id = 1 + r.IntN(id-1)
 		}
 		var row [][2]string
 		var values []any
@@ -153,7 +158,10 @@ func avroRenames(r *rand.Rand) input {
 		}
 		key := fmt.Sprint("k", r.IntN(6))
 		records = append(records, record{[]byte(key), framed(id, values...)})
-		stored[key] = resolve(row, versions[len(versions)-1])
+		for _, later := range versions[id:] {
+			row = resolve(row, later)
+		}
+		stored[key] = row
 	}
 	var schemas, rows []string
 	for _, fields := range versions {

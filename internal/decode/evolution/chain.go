@@ -1,0 +1,94 @@
+package evolution
+
+import (
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+)
+
+// Stored rows are read by each schema that becomes the newest, so they follow a field through all its names. A record of an old schema that
+// arrives later must end up the same. The newest schema alone cannot tell how: it may have only the last alias, or use an old name again.
+
+// Rename is the aliases of one schema.
+type Rename struct {
+	ID    int    `json:"id,omitzero"`
+	Rules *Rules `json:"rules"`
+}
+
+// allRenames returns those of the earlier schemas and that of this one.
+func (s *Schema) allRenames() []Rename {
+	own := s.Rules.onlyAliases()
+	isRepeated := len(s.Renames) > 0 && s.Renames[len(s.Renames)-1].Rules.Equal(own)
+	if own == nil || isRepeated {
+		return s.Renames
+	}
+	return append(slices.Clip(s.Renames), Rename{s.ID, own})
+}
+
+// onlyAliases returns the rules without their defaults, or nil if nothing is left. r may be nil.
+func (r *Rules) onlyAliases() *Rules {
+	if r == nil {
+		return nil
+	}
+	left := &Rules{Each: r.Each.onlyAliases()}
+	for _, f := range r.Fields {
+		f.Default, f.Inner = nil, f.Inner.onlyAliases()
+		if len(f.Aliases) > 0 || f.Inner != nil {
+			left.Fields = append(left.Fields, f)
+		}
+	}
+	if left.Each == nil && left.Fields == nil {
+		return nil
+	}
+	return left
+}
+
+// Chain is some rules that are applied one after the other. An empty one changes nothing.
+type Chain []*Rules
+
+// ChainFrom returns how the newest schema s reads the records of an older one. With isUpdate, missing fields get no defaults; see
+// Rules.ForUpdates.
+func (s *Schema) ChainFrom(older *Schema, isUpdate bool) (chain Chain) {
+	for _, rename := range s.Renames {
+		isLater := rename.ID > older.ID
+		if older.ID == 0 { // without a registry, a schema is known by its aliases
+			isLater = !rename.Rules.Equal(older.Rules.onlyAliases())
+		}
+		if isLater {
+			chain = append(chain, rename.Rules)
+		} else {
+			chain = nil
+		}
+	}
+	switch {
+	case s.Rules == nil:
+		return chain
+	case isUpdate:
+		return append(chain, s.Rules.ForUpdates())
+	}
+	return append(chain, s.Rules)
+}
+
+// Apply is Rules.Apply.
+func (c Chain) Apply(value []byte) []byte {
+	for _, r := range c {
+		value = r.Apply(value)
+	}
+	return value
+}
+
+// ApplyToType is Rules.ApplyToType.
+func (c Chain) ApplyToType(t declared.Type) declared.Type {
+	for _, r := range c {
+		t = r.ApplyToType(t)
+	}
+	return t
+}
+
+// NewPath is Rules.NewPath.
+func (c Chain) NewPath(path []string) []string {
+	for _, r := range c {
+		path = r.NewPath(path)
+	}
+	return path
+}
