@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -480,5 +481,50 @@ func TestEarlyBatchesAreTakenOnlyWithTheRightColumns(t *testing.T) {
 		if len(log) != 4*leastBatchRows || strings.Contains(strings.Join(log, ""), "secret") || (r.earlySections > 0) != (expected != nil) {
 			t.Errorf("the stream drops %q: %d early sections were taken, and the log has %d rows: %.200q", expected, r.earlySections, len(log), fmt.Sprint(log))
 		}
+	}
+}
+
+// All runs of a section are in memory at once, and a null grows from one byte to a name and a cell.
+func TestTheNullsOfAWideTableEndASectionEarly(t *testing.T) {
+	const columns, changes = 500, 1500
+	record := catalog.Record{Name: "public.t", ColumnCount: columns}
+	var names []string
+	for i := range columns {
+		names = append(names, fmt.Sprint("a_column_that_is_mostly_null_", i))
+		record.Columns = append(record.Columns, catalog.RecordedColumn{Number: i + 1, Name: names[i], IsKey: i == 0, Type: textOID, Modifier: -1})
+	}
+	messages := []any{describeTable(tableOID, names...)}
+	for i := range changes {
+		messages = append(messages, insert(fmt.Sprint(i, strings.Repeat(" -", columns-1))))
+	}
+	stream := append(txn(20, messages...), manifest.LSN(100))
+
+	f := &feed{catalog: new(catalog.Catalog), spool: new(spool)}
+	defer f.spool.close()
+	wide := &table{feed: f, lane: &lane{table: record.Table(tableOID, nil), from: 10}}
+	wide.define(wide.lane.table)
+	router := newRouter(f.spool, nil)
+	router.add(wide.lane)
+	if _, err := router.read(&stream, 100, func() bool { return false }); err != nil {
+		t.Fatal(err)
+	}
+
+	decoder, _ := wide.newRunDecoder(rows.Batching{Setting: 1 << 20, MostBytes: 2 << 20}, nil)
+	inBatches := 0
+	for i, s := range wide.lane.allSections() {
+		decoded := decodedSection{section: s}
+		decoded.decode(decoder)
+		var size int64
+		for _, r := range decoded.runs {
+			size += r.memoryBytes()
+			inBatches += len(r.deletes)
+		}
+		decoded.release()
+		if size > 6*sectionBytes {
+			t.Errorf("the runs of section %d have %d bytes", i, size)
+		}
+	}
+	if inBatches < changes*99/100 {
+		t.Errorf("only %d of %d changes are in batches", inBatches, changes)
 	}
 }

@@ -19,6 +19,8 @@ type layout struct {
 	key    []field // empty: the rows have no key
 	width  int     // columns of a row, with the dropped ones
 
+	nameBytes int // of the members of a value, with their punctuation
+
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
 
@@ -51,6 +53,9 @@ func newLayout(all []field, key, drop []string) *layout {
 		l.key = append(l.key, all[slices.IndexFunc(all, func(f field) bool { return f.name == name })])
 	}
 	l.fields = slices.DeleteFunc(all, func(f field) bool { return slices.Contains(drop, f.name) })
+	for _, f := range l.fields {
+		l.nameBytes += len(f.member)
+	}
 	return l
 }
 

@@ -69,7 +69,8 @@ type relation struct {
 	message     []byte
 	fits        bool // see layout.fits
 	misnamed    []string
-	isKeyUnique bool // see layout
+	nameBytes   int  // see layout
+	isKeyUnique bool // likewise
 	tellsRow    bool // an update or a delete says which row it has changed
 
 	enums []field // the columns that have labels
@@ -258,7 +259,7 @@ func (r *router) describe(data []byte) error {
 	l := layoutOfRelation(m, lanes[0].table, lanes[0].record, r.types, nil)
 	r.relations[m.Table] = &relation{
 		message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, isKeyUnique: l.isKeyUnique, tellsRow: len(l.key) > 0 || m.HasFullIdentity,
-		enums: slices.DeleteFunc(l.fields, func(f field) bool { return !f.typ.HasLabels() }),
+		nameBytes: l.nameBytes, enums: slices.DeleteFunc(l.fields, func(f field) bool { return !f.typ.HasLabels() }),
 	}
 	return nil
 }
@@ -336,7 +337,10 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	l.truncates.noteChange(&r.message, r.xid)
 	l.changes++
 	l.bytes += int64(len(data))
-	return l.add(data)
+	if r.message.Kind == pgoutput.Delete {
+		return l.add(data)
+	}
+	return l.addWithNames(data, rel.nameBytes)
 }
 
 // addTruncate queues a TRUNCATE for each lane of its tables and partitions, once.

@@ -143,7 +143,7 @@ var runRooms = sync.Pool{New: func() any { return new(runRoom) }}
 // that ends them.
 func (p *sectionParser) lookAhead(data framed) run {
 	leastBytes := int(min(p.batching.Setting, p.batching.MostBytes) / 4)
-	rest, count := data, 0
+	rest, count, nameBytes := data, 0, 0
 	for len(rest) > 0 {
 		var message []byte
 		message, rest = rest.cut()
@@ -160,7 +160,10 @@ func (p *sectionParser) lookAhead(data framed) run {
 			return run{bytes: size, why: why}
 		}
 		count++
-		if count == leastBatchRows || size >= leastBytes {
+		if p.change.Kind != pgoutput.Delete {
+			nameBytes += p.change.layout.nameBytes
+		}
+		if count == leastBatchRows || size+nameBytes >= leastBytes {
 			return run{}
 		}
 	}

@@ -12,6 +12,7 @@ type section struct {
 	extent                         // is set when the section ends
 	relations map[uint32]*relation // what the queue has said of each OID before it
 	bytes     int
+	nameBytes int // about what the names of the columns add to the JSON of its rows
 
 	early []run // nil unless it was decoded while the stream went on, and no import has taken them
 }
@@ -19,12 +20,20 @@ type section struct {
 // sectionBytes makes a section one chunk of the spool, and a batch about as large as the blocks of single rows. Smaller ones compress worse.
 const sectionBytes = chunkBytes
 
+// sectionNameBytes bounds the memory of a section's runs. A null takes one byte in the stream, but a name in the JSON and a cell in a column.
+// So the changes of a wide table with few values grow by a factor of 40 when they are decoded.
+const sectionNameBytes = 4 * sectionBytes
+
 func (s *section) isLarge() bool { return s.bytes > sectionBytes }
 
-// add adds a message to the queue.
-func (l *lane) add(message []byte) error {
+// add adds a message without a new row to the queue.
+func (l *lane) add(message []byte) error { return l.addWithNames(message, 0) }
+
+// addWithNames adds a message to the queue. nameBytes is about the size of the names in the JSON of its new row.
+func (l *lane) addWithNames(message []byte, nameBytes int) error {
 	size := len(message) + binary.MaxVarintLen32
-	if l.open != nil && l.open.bytes+size > cmp.Or(l.queue.spool.sectionBytes, sectionBytes) {
+	mostBytes := cmp.Or(l.queue.spool.sectionBytes, sectionBytes)
+	if l.open != nil && (l.open.bytes+size > mostBytes || l.open.nameBytes+nameBytes > sectionNameBytes) {
 		buffered := l.queue.buffer // it stays as it is until the next message
 		if err := l.queue.flush(); err != nil {
 			return err
@@ -38,6 +47,7 @@ func (l *lane) add(message []byte) error {
 		l.open = &section{relations: l.relationsSoFar()}
 	}
 	l.open.bytes += size
+	l.open.nameBytes += nameBytes
 	return l.queue.add(message)
 }
 
