@@ -101,7 +101,7 @@ type need struct {
 // little more than one row. Where they come to more, the last chains are left to the next call.
 func (m *merger) read(ctx context.Context) error {
 	const needBytes = 16
-	budget := m.policy.RangeBytes * int64(m.policy.Parallel)
+	budget, readBytes := donorMemory(m.policy)
 	var needs []need
 	count := 0
 	for left := budget; count < len(m.chains) && (left > 0 || count == 0); count++ {
@@ -120,7 +120,7 @@ func (m *merger) read(ctx context.Context) error {
 
 	m.values = make([][]byte, count)
 	room := budget - needBytes*int64(len(needs))
-	for p, err := range messages(ctx, m.readsOf(needs), m.policy.Parallel, m.processMemory(), segments.Copies{}) {
+	for p, err := range messages(ctx, m.readsOf(needs, readBytes), m.policy.Parallel, m.processMemory(), segments.Copies{}) {
 		if err != nil {
 			return err
 		}
@@ -144,8 +144,16 @@ func (m *merger) read(ctx context.Context) error {
 	return nil
 }
 
-// readsOf returns the reads of some donors.
-func (m *merger) readsOf(needs []need) (reads []read) {
+// donorMemory divides the memory of the resolve tasks. Half of it is for what the donors come to. The other half is for the reads that
+// run at the same time, whose rows can be much larger than they are stored.
+func donorMemory(p Policy) (valueBytes, readBytes int64) {
+	half := p.RangeBytes * int64(p.Parallel) / 2
+	eachRead := half / int64(p.Parallel+1) / inflation
+	return half, max(1, min(p.ReadBytes, eachRead))
+}
+
+// readsOf returns the reads of some donors, each of about so many bytes.
+func (m *merger) readsOf(needs []need, bytes int64) (reads []read) {
 	rows := make([]*roaring.Bitmap, len(m.fold.sources))
 	for _, n := range needs {
 		donor := candidateOf(n.donor)
@@ -156,7 +164,7 @@ func (m *merger) readsOf(needs []need) (reads []read) {
 	}
 	for i, s := range m.fold.sources {
 		if rows[i] != nil {
-			reads = append(reads, s.reads(rows[i], m.policy.ReadBytes)...)
+			reads = append(reads, s.reads(rows[i], bytes)...)
 		}
 	}
 	return reads
