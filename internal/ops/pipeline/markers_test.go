@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -55,4 +56,20 @@ func TestAnExportThatComesWithItsChangesIsNeverSuspect(t *testing.T) {
 	w.Sync("t:synced")
 	w.Has("t", "b=1")
 	w.Equal("a warning in "+w.Logged.String(), strings.Contains(w.Logged.String(), "suspect"), false)
+}
+
+func TestADeleteColumnThatTakesAnEarlierNameIsADoubtHoweverTheFilesAreCut(t *testing.T) {
+	for _, keys := range []string{"", ", drop: op"} {
+		for cuts := range 4 {
+			w := newWorld(t, "")
+			w.reads("from: s3://in/t/, key: id, file-order: name, delete-when: op=D" + keys)
+			for i, text := range []string{"id,n,kind,op\na,1,x,I\n", "id,n,op\nb,1,I\n", "id,n,kind\na,1,D\n"} {
+				w.putText(fmt.Sprintf("t/%d.csv", i), text)
+				if i == 2 || cuts&(1<<i) != 0 {
+					w.Sync("")
+				}
+			}
+			w.Equal(fmt.Sprint("the doubt with the cuts ", cuts, keys), w.Latest("t").HasDoubt(manifest.DoubtOtherColumns), true)
+		}
+	}
 }

@@ -84,8 +84,7 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			continue
 		}
 		// The topic also has the columns of files that were wrong. A file that has them all needs no request for the one before it.
-		mayHaveLostMarker := len(next.markers) < len(t.Format.DeleteWhen) && last.gains(next)
-		if !last.tells() || last.overlap(next).OnlyFirst > 0 || mayHaveLostMarker {
+		if !last.tells() || last.overlap(next).OnlyFirst > 0 || t.mayHaveLostMarker(last, next) {
 			last = p.lastHeading(earlier, last)
 		}
 		if !f.isFullLoad() {
@@ -97,6 +96,18 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 		}
 		last, earlier = next, nil
 	}
+}
+
+// mayHaveLostMarker reports whether the file before next is needed to tell if a marker was renamed. last may be the heading of the topic,
+// which lacks the markers that are dropped, and has columns that the file before lacks. Sparse rows often have no marker, so they need
+// another sign.
+func (t *target) mayHaveLostMarker(last, next heading) bool {
+	if len(next.markers) >= len(t.Format.DeleteWhen) || t.Format.Value != "" {
+		return false
+	}
+	isMissing := func(marker string) bool { return !hasColumn(next.markers, marker) }
+	hasNone := len(next.markers) == 0 && !next.isSparse
+	return hasNone || last.gains(next) || slices.ContainsFunc(last.markers, isMissing)
 }
 
 // filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,
