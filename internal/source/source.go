@@ -70,6 +70,9 @@ type Description struct {
 	// Account tells two services apart that have the same address in a sync file. It may be empty.
 	Account string
 
+	// Slot is the name of the replication slot that the source reads, if it has one.
+	Slot string
+
 	HasPartitions bool // the source can have several, which are merged or become a Match each
 	IsBroker      bool // it can be followed, and discovering it can take until a connection times out
 

@@ -136,6 +136,17 @@ func (w *alarmWorld) listed() (problems []health.Problem, rows int) {
 	return problems, rows
 }
 
+// problemsWith returns the problems that status shows if some flags name its store.
+func (w *alarmWorld) problemsWith(flags string) (problems []health.Problem) {
+	_, out, _ := w.run("compact status " + flags)
+	for line := range strings.Lines(out) {
+		var st struct{ Problems []health.Problem }
+		w.must(json.Unmarshal([]byte(line), &st))
+		problems = append(problems, health.Own(st.Problems)...)
+	}
+	return problems
+}
+
 // cycle runs one, and checks that all outputs agree. It returns the problems.
 func (w *alarmWorld) cycle() []health.Problem {
 	w.Helper()

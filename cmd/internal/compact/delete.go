@@ -224,6 +224,14 @@ func (d *deletion) releaseHolds(ctx context.Context) error {
 			d.s.Log.Warn(p.Summary, "name", h.Name, "remedy", "unless the sync file still has its source, run `"+p.Command+"`")
 			continue
 		}
+		claim, err := holds.Claim(ctx, d.reports, h)
+		if err != nil {
+			return fmt.Errorf("the topics are deleted, but %s stays: %w", describeHold(h), err)
+		}
+		if claim != "" {
+			d.s.Log.Warn(describeHold(h) + " stays, because " + claim)
+			continue
+		}
 		isRemoved, stays, err := holds.Retire(ctx, h)
 		switch {
 		case err != nil:

@@ -173,14 +173,91 @@ func TestTheAdviceDoesNotDropTheSlotOfATopicThatHasGoneOverToImportsByHand(t *te
 		w.succeed("compact ingest public.b --from %s --publication lake --slot s --table public.b --store %s", w.db.Address(), w.path("store"))
 	}
 	w.syncSources(fileSource, slotSource, strings.Replace(slotSource, "public.a", "public.b", 1))
-	w.syncSources(fileSource, slotSource)
-	ingest(1)
 	w.syncSources(fileSource)
 	command := w.printedUnsubscribe()
+	ingest(1) // which ends the problem
+	w.listsSlots("")
 	w.isRefused(command, `public.b\"`)
-	ingest(2) // which ends the problem
-	w.isRefused(command, "does not list s as abandoned")
+	w.syncSources(fileSource, slotSource, otherFileSource)
+	w.syncSources(otherFileSource, fileSource)
+	w.listsSlots("")
+	w.isRefused(command, `public.b\"`)
 	w.hasSlots(w.db, "1")
+
+	w.succeed("compact delete public.b --store %s", w.path("store"))
+	w.listsSlots("s")
+	w.succeed("%s", command)
+	w.hasSlots(w.db, "0")
+}
+
+func TestAdviceDoesNotDropASlotThatASyncFileMayNameBeforeItsNextCycle(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(fileSource, slotSource)
+	w.syncSources(fileSource)
+	command := w.printedUnsubscribe() + " --store " + w.path("store")
+	command = strings.Replace(command, " --sync "+w.path("sync.yaml"), "", 1) // the reports know the file
+	for _, text := range []string{
+		"sources: [" + slotSource + "]",
+		"sources: [" + strings.Replace(slotSource, "RETIRED_DB", "NOT_SET_HERE", 1) + "]",
+		"sources: [" + strings.Replace(slotSource, "slot:", "slto:", 1) + "]",
+		"souces: [" + slotSource + "]",
+		"sources: [" + slotSource,
+	} {
+		w.put("sync.yaml", text)
+		w.isRefused(command, "is not abandoned")
+	}
+	w.hasSlots(w.db, "1")
+	w.put("sync.yaml", "sources: [{from: '${NOT_SET_HERE}', publication: lake, slot: other}]")
+	w.succeed("%s", command)
+	w.hasSlots(w.db, "0")
+}
+
+func TestASourceInACommentDoesNotKeepItsSlot(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(slotSource)
+	w.put("sync.yaml", "store: store\nsources:\n# - "+slotSource)
+	w.retire("store", "public.a")
+	w.hasSlots(w.db, "0")
+}
+
+func TestRetiringKeepsASlotToWhichAnotherSourceIsAboutToReturn(t *testing.T) {
+	w := newSlotWorld(t)
+	b := strings.Replace(slotSource, "public.a", "public.b", 1)
+	w.syncSources(slotSource, b)
+	w.syncSources(slotSource, strings.Replace(b, "slot: s", "slot: s2", 1))
+	w.put("sync.yaml", "store: store\nsources: ["+b+"]")
+	w.expect(w.retire("store", "public.a"), "names it")
+	w.hasSlots(w.db, "2")
+}
+
+func TestASourceOnAnotherServerDoesNotKeepASlotOfTheSameName(t *testing.T) {
+	w := newSlotWorld(t)
+	other := peers.StartPostgres(t).Create(t)
+	w.use(other)
+	w.Setenv("RETIRED_DB", w.db.Address())
+	w.Setenv("OTHER_DB", other.Address())
+	otherSource := "{from: '${OTHER_DB}', publication: lake, slot: s, table: public.b}"
+	w.syncSources(slotSource, otherSource)
+	w.syncSources(otherSource)
+	w.succeed("%s", w.printedUnsubscribe())
+	w.hasSlots(w.db, "0")
+	w.hasSlots(other, "1")
+}
+
+func TestTheSlotOfAnUndoneEditIsListedButNotThatOfAStoppedContainer(t *testing.T) {
+	for turns, want := range map[int]string{2: "s", 12: ""} {
+		t.Run(fmt.Sprint(turns), func(t *testing.T) {
+			w := newSlotWorld(t)
+			for range turns {
+				w.syncSources(fileSource)
+				w.syncSources(slotSource)
+				w.ahead += 10 * time.Minute
+			}
+			w.ahead += 2 * time.Hour
+			w.syncSources(fileSource)
+			w.listsSlots(want)
+		})
+	}
 }
 
 func TestASubscriptionIsRemovedOnlyByItsOwnStoreAndWhileItIsAbandoned(t *testing.T) {

@@ -198,8 +198,10 @@ func TestOnlyTheLastReaderOfASlotCanDropIt(t *testing.T) {
 						w.expect(log, "replication slot s ")
 					}
 				default:
+					w.must(os.Rename(w.path("sync.yaml"), w.path("retired.yaml"))) // or its source would keep the slot
 					w.run(fmt.Sprintf("compact delete public.* --yes --retire=%t --store %s", r.IntN(2) == 0, w.path(store)))
 					w.followAdvice(advice, store)
+					w.must(os.Rename(w.path("retired.yaml"), w.path("sync.yaml")))
 					if store == reader {
 						reader = ""
 					}

@@ -25,7 +25,7 @@ func unsubscribe() program.Command {
 		Usage: "remove a Pulsar subscription or a Postgres replication slot",
 		Args:  "[TOPIC]",
 		Flags: append(program.OptionFlags(options),
-			boolFlag("if-abandoned", "remove it only if compact status still says that no sync reads it"),
+			boolFlag("if-abandoned", "remove it only if compact status still says that no sync reads it, and no sync file names it"),
 			boolFlag("leave", "leave it on its server, and only stop listing it as a problem, because another program reads it or its server is gone")),
 		Explicit: []string{"if-abandoned", "leave"},
 		Detail: `Example:
@@ -83,7 +83,7 @@ because of the gap.`,
 }
 
 func holdsOf(s *program.Session, store objstore.Store) pipeline.Holds {
-	return pipeline.Holds{Store: store, Location: runner(s).Location(), Now: s.Now()}
+	return pipeline.Holds{Store: store, Location: runner(s).Location(), Now: s.Now(), File: s.Commands().File, FileFlags: parseOptionsFor(deltaTables).Flags}
 }
 
 // unsubscribed is the answer of unsubscribe.

@@ -456,6 +456,9 @@ func (t *task) noteLag() {
 	case t.seen == nil, r.HistoryOf != "":
 	case t.match != nil:
 		board.Uses(r.Topic, r.Source, t.hold())
+		if failure == nil || r.Messages > 0 {
+			board.TakesBack(r.Topic)
+		}
 	case t.sourceErr != nil: // its address may be wrong
 		board.Needs(r.Topic, r.Source, lag.HoldIn(t.seen).ID)
 	}

@@ -31,7 +31,11 @@ type Holds struct {
 	// Addresses has the addresses of a sync file with their passwords, by the form in which holds store them. It may be nil.
 	Addresses map[string]string
 
-	// IfAbandoned lets Unsubscribe remove only what the store lists as abandoned. Advice may be followed long after it was printed.
+	File      string   // the sync file that the user has named, or ""
+	FileFlags []string // see ParseOptions
+
+	// IfAbandoned lets Unsubscribe remove only what the store lists as abandoned, and no sync file names. Advice may be followed long
+	// after it was printed.
 	IfAbandoned bool
 }
 
@@ -57,7 +61,7 @@ func (hs Holds) Unsubscribe(ctx context.Context, topic, name string, o source.Op
 			return source.Usagef("the replication slot %s that this store has left is on another server than the one at this address", found.Name).
 				WithHint("nothing was removed. Give the address of that server, or add --leave if it is gone")
 		}
-		return hs.approveAbandoned(ctx, known, meant[at], found, topic)
+		return hs.approveAbandoned(ctx, reports, meant[at], found, topic)
 	}
 	if _, looksAtServer := drivers.For(&o).(source.Unsubscriber); !looksAtServer {
 		if err := hs.approveSubscription(ctx, reports, topic, name); err != nil {
@@ -92,7 +96,7 @@ func (hs Holds) approveSubscription(ctx context.Context, reports lag.Reports, to
 		return hs.approveUnlisted(cmp.Or(name, "the subscription"))
 	}
 	for _, h := range meant {
-		if err := hs.approveAbandoned(ctx, reports.Holds(), h, source.Slot{}, topic); err != nil {
+		if err := hs.approveAbandoned(ctx, reports, h, source.Slot{}, topic); err != nil {
 			return err
 		}
 	}
@@ -109,13 +113,19 @@ func (hs Holds) approveUnlisted(name string) error {
 }
 
 // approveAbandoned refuses to remove a listed hold that something else may need. topic is the one that the user has named.
-func (hs Holds) approveAbandoned(ctx context.Context, known lag.Holds, h lag.Hold, found source.Slot, topic string) error {
+func (hs Holds) approveAbandoned(ctx context.Context, reports lag.Reports, h lag.Hold, found source.Slot, topic string) error {
 	const hint = "nothing was removed. Add --leave to stop listing it. " +
 		"If you are sure that nothing reads it, run the command again after that, without --if-abandoned"
 	if reason := hs.whyForeign(h, found); reason != "" {
 		return source.Usagef("%s is not this store's to remove, because %s", h.Name, reason).WithHint(hint)
 	}
-	other, err := hs.readerByHand(ctx, known, h, topic)
+	if hs.IfAbandoned {
+		if claim := hs.claimOfFiles(ctx, reports, h, func(*spec) bool { return true }); claim != "" {
+			return source.Usagef("%s is not abandoned, because %s", h.Name, claim).
+				WithHint("nothing was removed. If no sync is meant to read it, take its source out of that file, or run the command without --if-abandoned")
+		}
+	}
+	other, err := hs.readerByHand(ctx, reports, h, topic)
 	if other != "" {
 		return source.Usagef("%s has the position of the topic %q, which no sync fills, so another import may need it", h.Name, other).WithHint(hint)
 	}
@@ -133,9 +143,20 @@ func (hs Holds) whyForeign(h lag.Hold, found source.Slot) string {
 	return ""
 }
 
-// readerByHand returns a topic that has its position in a hold although no sync has brought it there, or "". The reports know nothing of
-// such an import, so they call its hold abandoned when the last sync leaves it. The topic that the user has named does not count.
-func (hs Holds) readerByHand(ctx context.Context, known lag.Holds, h lag.Hold, named string) (string, error) {
+// readerByHand returns a topic that has its position in a hold although no sync has brought it there, or "". The reports lack such an
+// import if it ran before the first sync, or in another program, so the topics are read, too. The topic that the user has named does not
+// count, unless the advice has named it.
+func (hs Holds) readerByHand(ctx context.Context, reports lag.Reports, h lag.Hold, named string) (string, error) {
+	topics, err := hs.topics(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, topic := range reports.ReadersByHand(h, topics) {
+		if topic != named || hs.IfAbandoned {
+			return topic, nil
+		}
+	}
+	known := reports.Holds()
 	all, err := listMarks(ctx, hs.Store, marksFolder)
 	if err != nil {
 		return "", err
@@ -145,10 +166,7 @@ func (hs Holds) readerByHand(ctx context.Context, known lag.Holds, h lag.Hold, n
 		synced[path.Base(folder)] = max(synced[path.Base(folder)], m.version)
 	}
 	job := source.NewJob(source.Options{}, source.Env{Store: hs.Store})
-	for topic, err := range manifest.Names(ctx, hs.Store) {
-		if err != nil {
-			return "", err
-		}
+	for _, topic := range topics {
 		if topic == named {
 			continue
 		}
@@ -193,14 +211,21 @@ func (hs Holds) abandoned(ctx context.Context, reports lag.Reports, name string)
 	if len(reports.Holds().Named(name)) == 0 {
 		return nil
 	}
-	var topics []string
+	topics, err := hs.topics(ctx)
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(reports.Left(topics, hs.Now), func(h lag.Hold) bool { return h.Name != name })
+}
+
+func (hs Holds) topics(ctx context.Context) (topics []string, _ error) {
 	for topic, err := range manifest.Names(ctx, hs.Store) {
 		if err != nil {
-			return nil
+			return nil, err
 		}
 		topics = append(topics, topic)
 	}
-	return slices.DeleteFunc(reports.Abandoned(topics, hs.Now), func(h lag.Hold) bool { return h.Name != name })
+	return topics, nil
 }
 
 // Forget takes a hold off the list of problems, and leaves it on its server. Of several with the name, it prefers those that no sync
@@ -223,18 +248,24 @@ func (hs Holds) Forget(ctx context.Context, name, from string) error {
 	return lag.Release(ctx, hs.Store, meant...)
 }
 
+// Claim returns why a sync file still needs a hold after some topics were deleted, or "". A source without a topic has no position to
+// lose, and is usually the one that the user is retiring.
+func (hs Holds) Claim(ctx context.Context, reports lag.Reports, h lag.Hold) (string, error) {
+	topics, err := hs.topics(ctx)
+	if err != nil {
+		return "", err
+	}
+	return hs.claimOfFiles(ctx, reports, h, func(s *spec) bool { return s.fillsOneOf(topics) }), nil
+}
+
 // Retire removes a hold that no topic needs any more, if it is certainly this store's. Otherwise it returns why the hold stays.
 // isRemoved is false if it was gone already.
 func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays string, _ error) {
 	if stays = hs.whyForeign(h, source.Slot{}); stays != "" { // the server need not be asked
 		return false, stays, nil
 	}
-	option := "slot"
-	if h.Topic != "" {
-		option = "pulsar-subscription"
-	}
 	o := source.Options{From: cmp.Or(hs.Addresses[h.From], os.ExpandEnv(h.From))}
-	if err := drivers.Set(&o, option, h.Name); err != nil {
+	if err := drivers.Set(&o, holdOption(h), h.Name); err != nil {
 		return false, "", err
 	}
 	drivers.Complete(&o, "", os.Getenv)
@@ -261,16 +292,11 @@ func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays s
 	return !isGone, "", lag.Release(ctx, hs.Store, h)
 }
 
-// ReadByHand takes the hold of a topic off the list of problems, because an import outside of any sync has just read it.
+// ReadByHand keeps the hold of a topic off the list of problems, because an import outside of any sync has just read it.
 func (hs Holds) ReadByHand(ctx context.Context, m *manifest.Manifest) error {
-	h := lag.HoldIn(m)
-	if h.ID == "" {
+	id := lag.HoldIn(m).ID
+	if id == "" && m.Postgres == nil {
 		return nil
 	}
-	reports, err := lag.Read(ctx, hs.Store)
-	if err != nil {
-		return err
-	}
-	isOther := func(left lag.Hold) bool { return left.ID != h.ID }
-	return lag.Release(ctx, hs.Store, slices.DeleteFunc(hs.abandoned(ctx, reports, h.Name), isOther)...)
+	return lag.ReadByHand(ctx, hs.Store, m.Name, id)
 }

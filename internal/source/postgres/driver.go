@@ -183,7 +183,11 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 	if err != nil {
 		return source.Description{IsBroker: true}, err
 	}
-	return source.Description{Name: t.tables, Service: t.service(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}, nil
+	d := source.Description{Name: t.tables, Service: t.service(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}
+	if t.method == byReplication {
+		d.Slot = t.slot
+	}
+	return d, nil
 }
 
 // Discover returns a match for each table. They must be read as a source.Group before any of them is used.

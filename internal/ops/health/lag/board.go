@@ -35,6 +35,7 @@ type Board struct {
 	excluded  map[string]bool
 	announced map[string]string
 	holds     map[string]Hold
+	handovers map[string]handover // by topic
 	hasNews   bool
 	saved     report // by Save, even if it was not worth a request
 }
@@ -55,6 +56,7 @@ func Open(ctx context.Context, store objstore.Store, id string, schedule Schedul
 	b.takeOver()
 	b.holds = make(map[string]Hold)
 	maps.Copy(b.holds, b.last.Holds)
+	b.handovers = b.found.reports.handovers()
 	b.excluded = make(map[string]bool)
 	maps.Copy(b.excluded, b.last.Excluded)
 	for _, s := range b.last.Sources {
@@ -147,6 +149,7 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 		next.Mistake = cmp.Or(b.last.Mistake, now.UTC())
 	}
 	next.Excluded, next.Holds, next.Troubled = b.excluded, b.holds, b.last.Troubled
+	next.Handovers = b.handovers
 	next.Records, next.Announced = bounded(b.records, now), b.announced
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {

@@ -45,13 +45,31 @@ func (all Reports) isEdited(r report) bool {
 // isReplaced reports whether the last version of the sync file of r follows it, and has found all its topics. The two need not share
 // anything, so they may also be the files of two containers. That is ruled out only when r has missed its turn.
 func (all Reports) isReplaced(r report) bool {
+	last := all.lastVersionOf(r)
+	return last.follows(r) && !last.lacksTopics()
+}
+
+// containerTurns is the number of turns from which two writers at one path are taken for containers. Few people undo and redo an edit
+// that often, and two schedules get there within hours.
+const containerTurns = 10
+
+// isReverted is isReplaced for a last version that had run before r, too, as when an edit is undone. It only decides about holds, which
+// would otherwise fill a disk without ever being listed.
+func (all Reports) isReverted(r report) bool {
+	last := all.lastVersionOf(r)
+	p, takesTurns := r.Peers[last.writer]
+	return takesTurns && p.Turns < containerTurns && !last.Schedule.IsPartial && !last.lacksTopics()
+}
+
+// lastVersionOf returns the last report of the sync file of r, which may be r itself.
+func (all Reports) lastVersionOf(r report) report {
 	last := r
 	for _, other := range all {
 		if other.Schedule.IsSameAs(r.Schedule) && other.At.After(last.At) {
 			last = other
 		}
 	}
-	return last.follows(r) && !last.lacksTopics()
+	return last
 }
 
 // lacksTopics reports whether a pattern has failed, so that its topics are not known.

@@ -117,17 +117,49 @@ func (holds Holds) sorted() []Hold {
 	return slices.CompactFunc(list, func(a, b Hold) bool { return a.ID == b.ID })
 }
 
-// Abandoned returns the holds that syncs have used, and that none of some topics uses any more. A source without a topic keeps the slot
-// of its address in use, because it may be an earlier source with a mistake in the name of its table.
-func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) {
+// LastHoldAt returns the hold of a name that a sync has used last at an address.
+func (all Reports) LastHoldAt(from, name string) (last Hold, isFound bool) {
+	var checked time.Time
+	for _, r := range all {
+		for _, s := range r.Sources {
+			h := r.Holds[s.Hold]
+			if h.From == from && h.Name == name && s.Checked.After(checked) {
+				h.ID = s.Hold
+				last, isFound, checked = h, true, s.Checked
+			}
+		}
+	}
+	return last, isFound
+}
+
+// Files returns the program that has run each sync file last, by the path that the file has on the machine of its cycles.
+func (all Reports) Files() map[string]string {
+	programs := make(map[string]string)
+	for _, r := range all.since(report{}) {
+		if r.Schedule.File != "" {
+			programs[r.Schedule.File] = r.Schedule.Program
+		}
+	}
+	return programs
+}
+
+// Abandoned returns the holds that the syncs have left, and that no import by hand reads for one of some topics.
+func (all Reports) Abandoned(topics []string, now time.Time) []Hold {
+	return slices.DeleteFunc(all.Left(topics, now), func(h Hold) bool { return len(all.ReadersByHand(h, topics)) > 0 })
+}
+
+// Left returns the holds that syncs have used, and that no sync uses for one of some topics any more. A source without a topic keeps the
+// slot of its address in use, because it may be an earlier source with a mistake in the name of its table.
+func (all Reports) Left(topics []string, now time.Time) (left []Hold) {
 	holds := all.Holds()
 	if len(holds) == 0 {
 		return nil
 	}
 	used := make(Holds)
 	for _, topic := range topics {
-		s, _, _ := all.sourceOf(topic, now)
-		if h, isKnown := holds[s.Hold]; isKnown && !s.IsRemoved {
+		s, in, _ := all.sourceOf(topic, now)
+		hasLeft := s.IsRemoved || (s.State == Stale && all.isReverted(in))
+		if h, isKnown := holds[s.Hold]; isKnown && !hasLeft {
 			used[h.ID] = h
 		}
 	}
@@ -136,10 +168,10 @@ func (all Reports) Abandoned(topics []string, now time.Time) (abandoned []Hold) 
 		mayBeUsed := h.Topic == "" && slices.ContainsFunc(pending, func(p Pending) bool { return p.From == h.From && p.Cause != "" })
 		if _, isUsed := used[h.ID]; !isUsed && !mayBeUsed {
 			h.IsReplaced = slices.ContainsFunc(used.Named(h.Name), func(other Hold) bool { return other.From == h.From })
-			abandoned = append(abandoned, h)
+			left = append(left, h)
 		}
 	}
-	return abandoned
+	return left
 }
 
 // Displaced returns the holds of what may be an earlier version of the sync file, in the first whole cycle after it. They are not

@@ -11,6 +11,7 @@ type peer struct {
 	IsRelated  bool          `json:"related,omitempty"` // it reads one of the same topics
 	StaleAfter time.Duration `json:"stale_after_ns"`    // after which it has stopped, and is no peer any more
 	Seen       int64         `json:"seen"`              // the time in the key of its report that was read last
+	Turns      int           `json:"turns,omitempty"`   // how often the writer has come back after it, up to containerTurns
 }
 
 // news returns the other writers whose reports r must read, given the last object of each of them. As a rule there are none.
@@ -76,7 +77,14 @@ func (b *Board) peersOf(next report) map[string]peer {
 	}
 	for _, r := range b.found.reports.since(b.last) {
 		if !r.Schedule.IsPartial {
-			peers[r.writer] = peer{r.Schedule.Program == next.Schedule.Program && r.sharesTopic(next), r.staleAfter(), b.found.last[r.writer].millis}
+			isRelated := r.Schedule.Program == next.Schedule.Program && r.sharesTopic(next)
+			peers[r.writer] = peer{isRelated, r.staleAfter(), b.found.last[r.writer].millis, b.last.Peers[r.writer].Turns}
+		}
+	}
+	for writer, p := range peers {
+		if b.found.last[writer].millis > b.last.At.UnixMilli() {
+			p.Turns = min(p.Turns+1, containerTurns)
+			peers[writer] = p
 		}
 	}
 	return peers

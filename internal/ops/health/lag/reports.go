@@ -25,15 +25,16 @@ type report struct {
 	Sources  []Source  `json:"sources"` // in the order of their topics
 
 	// These are only for display and alarms, so older releases may ignore them.
-	Unmatched []Pending         `json:"unmatched,omitempty"`
-	Schedule  Schedule          `json:"schedule,omitzero"`
-	Gaps      []time.Duration   `json:"gaps_ns,omitempty"`      // between the last reports
-	Records   map[string]record `json:"records,omitempty"`      // by topic
-	Announced map[string]string `json:"announced,omitempty"`    // see Board.Announced
-	Excluded  map[string]bool   `json:"excluded,omitempty"`     // the topics that the sync file leaves out on purpose
-	Troubled  []string          `json:"troubled,omitempty"`     // see Board.Conclude
-	Holds     map[string]Hold   `json:"holds,omitempty"`        // by ID: all that its topics have used, until they are released
-	Mistake   time.Time         `json:"mistake_since,omitzero"` // see NoteMistake
+	Unmatched []Pending           `json:"unmatched,omitempty"`
+	Schedule  Schedule            `json:"schedule,omitzero"`
+	Gaps      []time.Duration     `json:"gaps_ns,omitempty"`      // between the last reports
+	Records   map[string]record   `json:"records,omitempty"`      // by topic
+	Announced map[string]string   `json:"announced,omitempty"`    // see Board.Announced
+	Excluded  map[string]bool     `json:"excluded,omitempty"`     // the topics that the sync file leaves out on purpose
+	Troubled  []string            `json:"troubled,omitempty"`     // see Board.Conclude
+	Holds     map[string]Hold     `json:"holds,omitempty"`        // by ID: all that its topics have used, until they are released
+	Handovers map[string]handover `json:"handovers,omitempty"`    // by topic
+	Mistake   time.Time           `json:"mistake_since,omitzero"` // see NoteMistake
 
 	Peers   map[string]peer        `json:"peers,omitempty"`   // by writer
 	Follows map[string]predecessor `json:"follows,omitempty"` // by writer
