@@ -308,3 +308,11 @@ func TestRemovingTheSubscriptionOfOnePartitionLeavesThoseOfTheOthers(t *testing.
 		}
 	}
 }
+
+func TestAFailingSourceDoesNotHideAnotherSlotOfItsDatabase(t *testing.T) {
+	w := newSlotWorld(t)
+	failing := "{from: '${RETIRED_DB}', publication: missing, slot: s2, table: public.b}"
+	w.syncSources(fileSource, slotSource)
+	w.syncSources(fileSource, failing)
+	w.listsSlots("s")
+}

@@ -350,6 +350,11 @@ func (f *File) schedule(env Env) lag.Schedule {
 	if info, err := os.Stat(f.Name); err == nil && info.Mode().IsRegular() {
 		s.File, _ = filepath.Abs(f.Name) // or it stays unknown
 	}
+	for _, source := range f.sources {
+		if source.Slot != "" && !slices.Contains(s.Slots, source.Slot) {
+			s.Slots = append(s.Slots, source.Slot)
+		}
+	}
 	if env.Shard.Count > 0 {
 		s.Shard = fmt.Sprintf("%d/%d", env.Shard.Index, env.Shard.Count)
 		for _, source := range f.sources {

@@ -148,8 +148,8 @@ func (all Reports) Abandoned(topics []string, now time.Time) []Hold {
 	return slices.DeleteFunc(all.Left(topics, now), func(h Hold) bool { return len(all.ReadersByHand(h, topics)) > 0 })
 }
 
-// Left returns the holds that syncs have used, and that no sync uses for one of some topics any more. A source without a topic keeps the
-// slot of its address in use, because it may be an earlier source with a mistake in the name of its table.
+// Left returns the holds that syncs have used, and that no sync uses for one of some topics any more. A source without a topic keeps a
+// slot at its address in use if its file names that slot, because it may be an earlier source with a mistyped table.
 func (all Reports) Left(topics []string, now time.Time) (left []Hold) {
 	holds := all.Holds()
 	if len(holds) == 0 {
@@ -165,7 +165,9 @@ func (all Reports) Left(topics []string, now time.Time) (left []Hold) {
 	}
 	pending := all.Pending(topics, now)
 	for _, h := range holds.sorted() {
-		mayBeUsed := h.Topic == "" && slices.ContainsFunc(pending, func(p Pending) bool { return p.From == h.From && p.Cause != "" })
+		mayBeUsed := h.Topic == "" && slices.ContainsFunc(pending, func(p Pending) bool {
+			return p.From == h.From && p.Cause != "" && slices.Contains(p.Schedule.Slots, h.Name)
+		})
 		if _, isUsed := used[h.ID]; !isUsed && !mayBeUsed {
 			h.IsReplaced = slices.ContainsFunc(used.Named(h.Name), func(other Hold) bool { return other.From == h.From })
 			left = append(left, h)

@@ -18,6 +18,9 @@ type Schedule struct {
 	// Froms has the from of each source of a file with shards. They show that it was edited, also in a shard that has no topic left.
 	Froms []string `json:"froms,omitempty"`
 
+	// Slots has the names of the replication slots that the sources of the file read, or would without a mistake.
+	Slots []string `json:"slots,omitempty"`
+
 	// StaleAfter is how long after the last cycle its sources are Stale. With 0 it follows from the times between the cycles.
 	StaleAfter time.Duration `json:"stale_after_ns,omitempty"`
 
