@@ -21,7 +21,7 @@ import (
 // something is refused therefore assume the best case: they must admit all that any release has loaded within the limit.
 type Memory int64
 
-// The copies of a large record that the process holds at its peak, and what it takes beside them. docs/performance.md has the measurements.
+// The copies of a large record that the process holds at its peak, and what it takes beside them. bench/README.md has the measurements.
 const (
 	readCopies  = 2 // at least, to read it and to make a value of it
 	leastCopies = 3 // at least, to store it
