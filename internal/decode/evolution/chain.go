@@ -62,11 +62,32 @@ func (s *Schema) ChainFrom(older *Schema, isUpdate bool) (chain Chain) {
 	}
 	switch {
 	case s.Rules == nil:
-		return chain
 	case isUpdate:
-		return append(chain, s.Rules.ForUpdates())
+		chain = append(chain, s.Rules.ForUpdates())
+	default:
+		chain = append(chain, s.Rules)
 	}
-	return append(chain, s.Rules)
+	for older.ID == 0 && chain.strands(older.Fields) {
+		chain = chain[1:]
+	}
+	return chain
+}
+
+// strands reports whether the chain would rename one of some fields, and then find its next name taken by another. The schema of these
+// fields already has that later name, so the first rename is before its time, and the field is a new one with a former name.
+func (c Chain) strands(fields []string) bool {
+	names := slices.Clone(fields)
+	for _, r := range c {
+		for i, name := range names {
+			now := r.NewPath([]string{name})[0]
+			if !slices.Contains(names, now) {
+				names[i] = now
+			} else if now != name && name != fields[i] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Apply is Rules.Apply.

@@ -40,16 +40,18 @@ func (s *Schema) IsLike(other *Schema) bool {
 }
 
 // Follows reports whether s is a later version than another one. An alias of the other's field shows that, and else the ids do. Without
-// these, it is later if its rules are new.
+// these, it is later if its rules are new. A schema that was replaced stays older, even if a new field has the name of its alias.
 func (s *Schema) Follows(other *Schema) bool {
 	renames, isRenamed := s.renames(other), other.renames(s)
 	switch {
+	case s.ID <= other.ID && slices.Contains(other.Replaced, s.Rules.checksum()):
+		return false
 	case renames != isRenamed:
 		return renames
 	case s.ID != other.ID:
 		return s.ID > other.ID
 	}
-	return s.Rules != nil && !s.Rules.Equal(other.Rules) && !slices.Contains(other.Replaced, s.Rules.checksum())
+	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
 
 // Replace notes that s has become the newest schema after another one, which may be nil.

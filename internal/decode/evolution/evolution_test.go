@@ -1,6 +1,10 @@
 package evolution
 
-import "testing"
+import (
+	"cmp"
+	"strings"
+	"testing"
+)
 
 func TestRulesRenameAndFillFieldsAtEachDepth(t *testing.T) {
 	item := &Rules{Fields: []Field{{Name: "count", Aliases: []string{"n"}, Default: []byte("1")}}}
@@ -20,6 +24,57 @@ func TestRulesRenameAndFillFieldsAtEachDepth(t *testing.T) {
 		got := rules.Apply([]byte(value))
 		if again := rules.Apply(got); string(got) != want || string(again) != want {
 			t.Errorf("%s becomes %s and then %s, want %s", value, got, again, want)
+		}
+	}
+}
+
+// version returns a schema with some fields, each written as NAME or NAME<ALIAS.
+func version(id int, fields ...string) *Schema {
+	s := &Schema{ID: id}
+	for _, field := range fields {
+		name, alias, hasAlias := strings.Cut(field, "<")
+		s.Fields = append(s.Fields, name)
+		if hasAlias {
+			s.Rules = cmp.Or(s.Rules, new(Rules))
+			s.Rules.Fields = append(s.Rules.Fields, Field{Name: name, Aliases: []string{alias}})
+		}
+	}
+	return s
+}
+
+// newestOf returns what a topic remembers after the records of some schemas.
+func newestOf(schemas ...*Schema) (newest *Schema) {
+	for _, s := range schemas {
+		if newest == nil || s.Follows(newest) {
+			s.Replace(newest)
+			newest = s
+		}
+	}
+	return newest
+}
+
+func TestAReplacedSchemaDoesNotReturnWhenItsAliasNamesANewField(t *testing.T) {
+	for _, step := range []int{1, 0} { // of the ids
+		newest := newestOf(version(step, "a", "x"), version(2*step, "b<a", "x"), version(3*step, "c<b", "x"), version(4*step, "c", "a", "y<x"))
+		late := version(2*step, "b<a", "x")
+		newest = newestOf(newest, version(5*step, "c", "a", "y"))
+		if late.Follows(newest) {
+			t.Errorf("the schema %+v follows %+v", late, newest)
+		}
+	}
+}
+
+func TestWithoutIDsANewFieldWithAFormerNameKeepsItsColumn(t *testing.T) {
+	newest := newestOf(version(0, "a"), version(0, "b<a"), version(0, "c<b"))
+	for value, c := range map[string]struct {
+		schema *Schema
+		want   string
+	}{
+		`{"a":1}`:       {version(0, "a"), `{"c":1}`},
+		`{"c":1,"a":2}`: {version(0, "c", "a"), `{"c":1,"a":2}`},
+	} {
+		if got := newest.ChainFrom(c.schema, false).Apply([]byte(value)); string(got) != c.want {
+			t.Errorf("%s becomes %s, want %s", value, got, c.want)
 		}
 	}
 }

@@ -85,3 +85,15 @@ func TestAFileThatHasRenamedTheColumnOfDeletesIsADoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestALateRecordDoesNotRenameANewFieldThatHasItsAlias(t *testing.T) {
+	const reused = `{"type":"record","name":"R","fields":[{"name":"c","type":"long"},{"name":"n","type":"long"},{"name":"a","type":"long","default":0}]}`
+	w := newWorld(t, "")
+	records := []record{
+		{[]byte("v"), framed(1, 1, 0)}, {[]byte("w"), framed(2, 2, 0)}, {[]byte("x"), framed(3, 3, 0)}, {[]byte("y"), framed(4, 4, 0, 9)}, {[]byte("z"), framed(2, 5, 0)},
+	}
+	w.sends("", records, recordWith("long", "a"), recordWith("long", "b", "a"), recordWith("long", "c", "b"), reused)(0, len(records))
+	w.Must(w.cycle())
+	w.has("a", "v=0 w=0 x=0 y=9 z=0", manifest.DoubtLostColumn)
+	w.has("c", "v=1 w=2 x=3 y=4 z=5", manifest.DoubtLostColumn)
+}
