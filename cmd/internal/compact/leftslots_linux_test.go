@@ -212,6 +212,18 @@ func TestAdviceDoesNotDropASlotThatASyncFileMayNameBeforeItsNextCycle(t *testing
 	w.hasSlots(w.db, "0")
 }
 
+func TestAdviceDoesNotDropASlotWhoseNameMayBeInAVariableThatIsNotSetHere(t *testing.T) {
+	w := newSlotWorld(t)
+	w.syncSources(fileSource, slotSource)
+	w.syncSources(fileSource)
+	command := w.printedUnsubscribe()
+	for _, name := range []string{"'${NOT_SET_HERE}'", "'${NOT_SET_HERE:-other}'"} {
+		w.put("sync.yaml", "store: store\nsources: ["+strings.Replace(slotSource, "slot: s", "slot: "+name, 1)+"]")
+		w.isRefused(command, "is not abandoned")
+	}
+	w.hasSlots(w.db, "1")
+}
+
 func TestASourceInACommentDoesNotKeepItsSlot(t *testing.T) {
 	w := newSlotWorld(t)
 	w.syncSources(slotSource)

@@ -42,8 +42,12 @@ func (hs Holds) claimOfFiles(ctx context.Context, reports lag.Reports, h lag.Hol
 			return fmt.Sprintf("the sync file %s may have its source, and cannot be read", name)
 		}
 		f, _ := parseDocument(name, body, ParseOptions{Flags: hs.FileFlags}) // the variables of other sources need not be set here
-		for _, s := range f.sources {
-			if s.namesHold(h) && !leadsElsewhere(reports, f.addressOf(s), h) && counts(s) {
+		filled, _ := parseDocument(name, body, ParseOptions{Flags: hs.FileFlags, Getenv: orPlaceholder})
+		for i, s := range f.sources {
+			// The cycles may have a variable in the name of the hold that is not set here.
+			isNameUnknown := i < len(filled.sources) && s.options.Value(holdOption(h)) != filled.sources[i].options.Value(holdOption(h))
+			mayNameHold := s.namesHold(h) || (isNameUnknown && f.addressOf(s) == h.From)
+			if mayNameHold && !leadsElsewhere(reports, f.addressOf(s), h) && counts(s) {
 				return fmt.Sprintf("the source in line %d of %s names it", s.line, name)
 			}
 		}
@@ -56,6 +60,9 @@ func (hs Holds) claimOfFiles(ctx context.Context, reports lag.Reports, h lag.Hol
 	}
 	return ""
 }
+
+// orPlaceholder is os.Getenv with a value for each variable.
+func orPlaceholder(variable string) string { return cmp.Or(os.Getenv(variable), "value_of_a_variable") }
 
 // namesHold reports whether a source reads a hold, or would without a mistake in its address. The source need not have passed check.
 func (s *spec) namesHold(h lag.Hold) bool {
