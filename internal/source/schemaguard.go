@@ -86,7 +86,7 @@ func (r *reader) apply(rec *format.Record) {
 // schemaOf returns that of a record, as far as the topic stores its fields.
 func schemaOf(rec *format.Record) *evolution.Schema {
 	own := *record.NotesOf(rec).Schema
-	own.Rules = own.Rules.Within(*rec.Types)
+	own.Restrict(*rec.Types)
 	for _, f := range rec.Types.Fields {
 		own.Fields = append(own.Fields, f.Name)
 	}
@@ -98,7 +98,7 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 	if err := g.checkDropped(own); err != nil {
 		return false, err
 	}
-	if err := g.checkMarkers(record.NotesOf(rec).Schema.Rules, own, newest); err != nil {
+	if err := g.checkMarkers(rec, own, newest); err != nil {
 		return false, err
 	}
 	if newest != nil && !own.IsLike(newest) {
@@ -125,11 +125,7 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 
 // checkDropped returns an error if a schema has renamed a column to drop, and would store it under its new name.
 func (g *schemaGuard) checkDropped(s *evolution.Schema) error {
-	var paths []mapping.Path
-	for _, column := range g.settings.Format.Drop {
-		path, _ := mapping.ParsePath(column) // the settings were validated
-		paths = append(paths, path)
-	}
+	paths := g.droppedPaths()
 	for _, path := range paths {
 		now := mapping.Path(s.Rules.NewPath(path))
 		covers := func(dropped mapping.Path) bool {
@@ -143,9 +139,12 @@ func (g *schemaGuard) checkDropped(s *evolution.Schema) error {
 }
 
 // checkMarkers returns an error if delete-when would miss the deletes of one of two schemas, because they have different names for its column.
-// rules are those of own with its dropped fields. newest may be nil.
-func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolution.Schema) error {
+// own is that of the record, and newest may be nil.
+func (g *schemaGuard) checkMarkers(rec *format.Record, own, newest *evolution.Schema) error {
 	conditions, _ := mapping.ParseConditions(g.settings.Format.DeleteWhen) // the settings were validated
+	if len(conditions) == 0 {
+		return nil
+	}
 	isTested := func(p mapping.Path) bool {
 		return slices.ContainsFunc(conditions, func(c mapping.Condition) bool { return slices.Equal(c.Path, p) })
 	}
@@ -153,11 +152,20 @@ func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolutio
 	for _, c := range conditions {
 		names = append(names, c.Path)
 	}
-	renames := []evolution.Chain{{rules}}
+	renames := []evolution.Chain{{own.Rules}, {own.AllAliases}}
 	if newest != nil && own.IsLike(newest) {
-		renames = append(renames, newest.ChainFrom(own, false))
-		for _, name := range slices.Concat(own.Fields, newest.Fields) {
+		renames = append(renames, append(newest.ChainFrom(own, false), newest.AllAliases))
+		names = slices.Concat(names, pathsIn(*rec.Types, nil), g.droppedPaths())
+		for _, name := range newest.Fields {
 			names = append(names, mapping.Path{name})
+		}
+		// The nested fields of the stored rows are not known, so each alias that their schema lacks counts as one of them.
+		for _, c := range conditions {
+			for _, was := range own.FormerPaths(c.Path) {
+				if len(was) > 1 && !slices.ContainsFunc(newest.FormerPaths(c.Path), func(p []string) bool { return slices.Equal(p, was) }) {
+					names = append(names, was)
+				}
+			}
 		}
 	}
 	for _, rename := range renames {
@@ -170,6 +178,26 @@ func (g *schemaGuard) checkMarkers(rules *evolution.Rules, own, newest *evolutio
 		}
 	}
 	return nil
+}
+
+// pathsIn returns the paths of all fields of a struct at a path, and of the structs in it.
+func pathsIn(t declared.Type, at mapping.Path) (paths []mapping.Path) {
+	if t.Kind != declared.Struct {
+		return nil
+	}
+	for _, f := range t.Fields {
+		path := append(slices.Clip(at), f.Name)
+		paths = append(append(paths, path), pathsIn(f.Type, path)...)
+	}
+	return paths
+}
+
+func (g *schemaGuard) droppedPaths() (paths []mapping.Path) {
+	for _, column := range g.settings.Format.Drop {
+		path, _ := mapping.ParsePath(column) // the settings were validated
+		paths = append(paths, path)
+	}
+	return paths
 }
 
 func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {

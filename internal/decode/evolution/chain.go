@@ -1,6 +1,7 @@
 package evolution
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -23,6 +24,37 @@ func (s *Schema) allRenames() []Rename {
 		return s.Renames
 	}
 	return append(slices.Clip(s.Renames), Rename{s.ID, own})
+}
+
+// Restrict limits the rules of a schema to the fields that a type has; see Rules.Within.
+func (s *Schema) Restrict(t declared.Type) {
+	all := s.Rules.onlyAliases()
+	s.Rules = s.Rules.Within(t)
+	if !all.Equal(s.Rules.onlyAliases()) {
+		s.AllAliases = all
+	}
+}
+
+// FormerPaths returns the other spellings of a path that the aliases of the schema allow, also if its field is dropped.
+func (s *Schema) FormerPaths(path []string) [][]string {
+	return cmp.Or(s.AllAliases, s.Rules).spellings(path)[1:]
+}
+
+// spellings returns a path, followed by its variants with aliases. r may be nil.
+func (r *Rules) spellings(path []string) (all [][]string) {
+	if r == nil || len(path) == 0 {
+		return [][]string{path}
+	}
+	at := slices.IndexFunc(r.Fields, func(f Field) bool { return f.Name == path[0] })
+	if at < 0 {
+		return [][]string{path}
+	}
+	for _, name := range append([]string{path[0]}, r.Fields[at].Aliases...) {
+		for _, rest := range r.Fields[at].Inner.spellings(path[1:]) {
+			all = append(all, append([]string{name}, rest...))
+		}
+	}
+	return all
 }
 
 // onlyAliases returns the rules without their defaults, or nil if nothing is left. r may be nil.

@@ -32,6 +32,9 @@ type Schema struct {
 
 	// Renames has the aliases of those schemas, the oldest first.
 	Renames []Rename `json:"renames,omitempty"`
+
+	// AllAliases has the aliases of the dropped fields, too. It is nil if Rules has all.
+	AllAliases *Rules `json:"all_aliases,omitzero"`
 }
 
 // IsLike reports whether two schemas are versions of one record.

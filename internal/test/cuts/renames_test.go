@@ -52,6 +52,42 @@ func TestARenamedColumnOfDeletesStopsTheImportUntilBothNamesHaveConditions(t *te
 	}
 }
 
+func TestNoDeleteOfARenamedColumnIsStoredInAnyOrder(t *testing.T) {
+	nested := func(schema string) string {
+		return `{"type":"record","name":"Outer","fields":[{"name":"m","type":` + schema + `},{"name":"k","type":"long"}]}`
+	}
+	for _, prefix := range []string{"", "m."} {
+		schemas, more := []string{recordWith("string", "op"), recordWith("string", "operation", "op")}, []any{0}
+		if prefix != "" {
+			schemas, more = []string{nested(schemas[0]), nested(schemas[1])}, []any{0, 0}
+		}
+		for _, tested := range []string{"op", "operation"} {
+			for _, drop := range []string{"", ", drop: [$" + tested + "]", ", drop: [$op, $operation]"} {
+				for first := 1; first <= 2; first++ {
+					options := strings.ReplaceAll(", delete-when: $"+tested+"=D"+drop, "$", prefix)
+					t.Run(fmt.Sprint(options, " ", first), func(t *testing.T) {
+						w := newWorld(t, "")
+						send := func(key string, id int, op string) record {
+							return record{[]byte(key), framed(id, append([]any{op}, more...)...)}
+						}
+						take := w.sends(options, []record{send("a", first, "U"), send("b", first, "D"), send("a", 3-first, "D")}, schemas...)
+						var report pipeline.Report
+						for i := range 3 {
+							take(i, i+1)
+							var err error
+							report, err = w.Try(w.Context(), pipeline.Env{})
+							w.Must(err)
+						}
+						if len(report.Errors()) == 0 {
+							t.Errorf("the cycle has succeeded with %s", w.outcome(""))
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
 func TestTheEventTimeFollowsAnAlias(t *testing.T) {
 	w := newWorld(t, "")
 	records := []record{{[]byte("a"), framed(1, begin+2000, 1)}, {[]byte("a"), framed(2, begin+3000, 2)}, {[]byte("a"), framed(1, begin+1000, 3)}}
