@@ -36,9 +36,11 @@ type fault struct {
 }
 
 func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
-	check := func(t *testing.T, count int, start func(*alarmWorld) alarmSource) {
+	check := func(t *testing.T, count int, start func(*alarmWorld) alarmSource, known ...int) {
 		for i := range cmp.Or(*seeds, count) {
-			seed := *firstSeed + i
+			known = append(known, *firstSeed+i)
+		}
+		for _, seed := range known {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				w := newAlarmWorld(t, rand.New(rand.NewPCG(uint64(seed), 97)))
 				w.source = start(w)
@@ -61,7 +63,8 @@ func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
 	t.Run("Postgres", func(t *testing.T) {
 		t.Parallel()
 		server := peers.StartPostgresRelease(t, peers.NewestPostgres)
-		check(t, tier.Depth(t, 6, 50), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) })
+		const losesItsLineTwice = 41040334
+		check(t, tier.Depth(t, 6, 50), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) }, losesItsLineTwice)
 	})
 }
 

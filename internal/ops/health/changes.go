@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 )
 
 // Judged is a subject with its problems, the worst first.
@@ -31,10 +33,9 @@ type Change struct {
 	lostColumn string // the summary of that problem, if it is not the worst one
 }
 
-// The keys of the subjects that are no topics begin with a byte that no topic has.
+// The keys of the subjects that are no topics begin with a byte that no topic has. See also lag.HoldKey.
 const (
 	sourcePrefix = "\x00"
-	holdPrefix   = "\x00\x02"
 	filePrefix   = "\x00\x03"
 	storeKey     = "\x00\x04"
 )
@@ -48,7 +49,7 @@ func (s Subject) key() string {
 	case s.Topic != "":
 		return s.Topic
 	case s.Hold != "":
-		return holdPrefix + s.Hold + sourcePrefix + s.Source
+		return lag.HoldKey(s.Hold, s.Source)
 	case s.Source != "":
 		return sourcePrefix + s.Source
 	case s.File != "":
@@ -59,8 +60,7 @@ func (s Subject) key() string {
 
 // subjectOf is the inverse of key for the subjects that cycles meet only while they have a problem.
 func subjectOf(key string) (_ Subject, isTransient bool) {
-	if rest, isHold := strings.CutPrefix(key, holdPrefix); isHold {
-		name, from, _ := strings.Cut(rest, sourcePrefix)
+	if name, from, isHold := lag.ParseHoldKey(key); isHold {
 		return Subject{Hold: name, Source: from}, true
 	}
 	if name, isFile := strings.CutPrefix(key, filePrefix); isFile {

@@ -236,11 +236,21 @@ func (b *Board) takeOver() {
 	}
 }
 
-// takeAnnounced takes from a writer that takes turns with this one only what they have in common: topics, and the sync file.
+// takeAnnounced takes from a writer that takes turns with this one only what they have in common: topics, holds, and the sync file.
 func (b *Board) takeAnnounced(r report) {
 	for subject, kind := range r.Announced {
 		if isTopic := manifest.CheckName(subject) == nil; !isTopic && !r.Mistake.IsZero() {
 			b.announced[subject] = kind
+		}
+	}
+	for _, h := range r.Holds {
+		if key := HoldKey(h.Name, h.From); r.Announced[key] == "" {
+			delete(b.announced, key)
+		}
+	}
+	for _, h := range b.last.Holds {
+		if key := HoldKey(h.Name, h.From); r.Announced[key] != "" {
+			b.announced[key] = r.Announced[key]
 		}
 	}
 	for _, s := range b.last.Sources {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -34,6 +35,19 @@ type Hold struct {
 
 	// IsReplaced says that From now leads to another server, where a sync uses a hold of the same name. Abandoned sets it.
 	IsReplaced bool `json:"-"`
+}
+
+// holdPrefix begins with a byte that no topic has.
+const holdPrefix = "\x00\x02"
+
+// HoldKey names a hold among the announced subjects.
+func HoldKey(name, from string) string { return holdPrefix + name + "\x00" + from }
+
+// ParseHoldKey is the inverse of HoldKey.
+func ParseHoldKey(key string) (name, from string, isHold bool) {
+	rest, isHold := strings.CutPrefix(key, holdPrefix)
+	name, from, _ = strings.Cut(rest, "\x00")
+	return name, from, isHold
 }
 
 // HoldIn returns the hold through which a version of a topic was read, or the zero value. It lacks the addresses.
