@@ -35,11 +35,11 @@ func sortFailed(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", errNoDisk, err)
 }
 
-// gatherDonors reads the donors of the winners in some originals. The caller must close the result.
-func (sh *shuffle) gatherDonors(ctx context.Context, winners group) (*donors, error) {
+// gatherDonors reads the donors of the winners in some originals, whose links are in some files. The caller must close the result.
+func (sh *shuffle) gatherDonors(ctx context.Context, files []sectionFile, winners group) (*donors, error) {
 	links := spill.NewSorter(sh.policy.FoldBytes / 4)
 	defer links.Close()
-	if err := sh.sortLinks(ctx, winners, links); err != nil {
+	if err := sh.sortLinks(ctx, files, winners, links); err != nil {
 		return nil, err
 	}
 	d := &donors{values: spill.NewSorter(sh.policy.FoldBytes / 4)}
@@ -55,13 +55,13 @@ func (sh *shuffle) gatherDonors(ctx context.Context, winners group) (*donors, er
 }
 
 // sortLinks adds the links of the winners in some originals to a sorter, by donor.
-func (sh *shuffle) sortLinks(ctx context.Context, winners group, to *spill.Sorter) error {
+func (sh *shuffle) sortLinks(ctx context.Context, files []sectionFile, winners group, to *spill.Sorter) error {
 	batches := sh.batchesOf(winners)
-	for section, err := range sh.readWinners(ctx, group{len(sh.batches) + batches.from, len(sh.batches) + batches.to}) {
+	for read, err := range readAll(ctx, files, group{len(sh.batches) + batches.from, len(sh.batches) + batches.to}, sh.policy) {
 		if err != nil {
 			return err
 		}
-		for _, l := range linksOf(section) {
+		for _, l := range linksOf(read.bytes) {
 			if i := sh.originalAt(l.row.place); i < winners.from || i >= winners.to {
 				continue
 			}

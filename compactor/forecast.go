@@ -67,9 +67,10 @@ func (sh *shuffle) estimate(ctx context.Context, tier *tierEstimate) error {
 		return err
 	}
 	tier.addOlder(f)
-	isSpared := set(d.Spared)
+	w := sh.newStretchWriter(d, sh.plan.Range(), v.winnerFiles)
+	defer w.close()
 	for _, st := range sh.stretchesOf(sh.plan.Range()) {
-		if f, err = sh.foldStretch(ctx, st, isSpared); err != nil {
+		if f, err = w.foldStretch(ctx, st); err != nil {
 			return err
 		}
 		tier.addOriginals(f, st.covers)

@@ -1,25 +1,61 @@
 package compactor
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"sort"
-	"strconv"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The winners of a part have two sections for each batch. Section b has the rows of batch b that have won their keys, which are marked
-// if they get members of earlier rows. With n batches, section n + b has a link from each marked row to each of these donors.
+// A file of winners has those of several parts, in two sections for each batch. Section b has the rows of batch b that have won their keys,
+// which are marked if they get members of earlier rows. With n batches, section n + b has a link from each marked row to each of these donors.
 
-func winnersName(part int) string { return "winners" + strconv.Itoa(part) }
+// winnerWriter collects the winners of parts in few large files. It is safe for concurrent use.
+type winnerWriter struct {
+	files exchange
+	limit int64 // bytes at which a file ends
+
+	mu    sync.Mutex
+	next  *sectionWriter
+	names []string // of the files so far
+}
+
+// add copies the sections of a part.
+func (w *winnerWriter) add(ctx context.Context, sections [][]byte) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, s := range sections {
+		w.next.add(i, bytes.Clone(s))
+	}
+	if w.next.bytes < w.limit {
+		return nil
+	}
+	return w.flush(ctx)
+}
+
+// flush ends a file. Two processes that do the same task fill their files in different orders, so a name is a digest of the file's checksums.
+func (w *winnerWriter) flush(ctx context.Context) error {
+	if w.next.bytes == 0 {
+		return nil
+	}
+	file := w.next.take()
+	digest := sha256.Sum256(file.Chunks()[0])
+	name := fmt.Sprintf("winners-%x", digest[:16])
+	w.names = append(w.names, name)
+	return w.files.put(ctx, name, file)
+}
 
 // locatedParts is for how many parts the directories of the runs are read at once.
 const locatedParts = 64
@@ -39,42 +75,83 @@ func (sh *shuffle) resolveParts(ctx context.Context, parts group) (*verdict, err
 	if err := sh.openAll(ctx, sh.older, false); err != nil {
 		return nil, err
 	}
-	runs := make([]sectionFile, len(sh.batches))
+	winners := &winnerWriter{files: sh.files, limit: sh.policy.mergeBytes(), next: newSectionWriter(2 * len(sh.batches))}
+	r := &resolver{shuffle: sh, idle: make(chan *partFold, sh.policy.Parallel), left: parts.to - parts.from}
+	for range cap(r.idle) {
+		r.idle <- &partFold{shuffle: sh, keys: newTable(), out: winners, verdict: sh.newVerdict()}
+	}
+	if err := r.resolveInWindows(ctx, parts); err != nil {
+		return nil, err
+	}
+	for range cap(r.idle) {
+		all.add((<-r.idle).verdict)
+	}
+	err := winners.flush(ctx)
+	all.winnerFiles = winners.names
+	return all, err
+}
+
+// resolver resolves several parts at a time.
+type resolver struct {
+	*shuffle
+	idle chan *partFold // their tables are used again
+
+	mu   sync.Mutex
+	left int // parts
+}
+
+// resolveInWindows resolves some parts. Each has a section in each run, so a request for each section would grow with the square of the
+// rows. A task therefore fetches the sections of all its parts first. If the disk lacks the room, it fetches half as many at a time.
+func (r *resolver) resolveInWindows(ctx context.Context, parts group) error {
+	runs := make([]sectionFile, len(r.batches))
 	for b := range runs {
-		runs[b] = sh.files.open(runName(b))
+		runs[b] = r.files.open(runName(b))
 	}
-	idle := make(chan *partFold, sh.policy.Parallel) // their tables are used again
-	for range cap(idle) {
-		idle <- &partFold{shuffle: sh, keys: newTable(), verdict: sh.newVerdict()}
+	var disk keypages.Store
+	defer disk.Close()
+	for size := parts.to - parts.from; r.isShared && size > directReads && parts.from < parts.to; disk.Close() {
+		window := group{parts.from, min(parts.from+size, parts.to)}
+		copies, err := fetch(ctx, runs, window, r.policy, &disk)
+		if errors.Is(err, errNoDisk) {
+			size /= 2
+			continue
+		}
+		if err == nil {
+			err = r.resolveFrom(ctx, copies, window.from, window)
+		}
+		if err != nil {
+			return err
+		}
+		parts.from = window.to
 	}
-	var mu sync.Mutex // of left
-	left := parts.to - parts.from
+	return r.resolveFrom(ctx, runs, 0, parts)
+}
+
+// resolveFrom resolves some parts from runs whose first section is that of the part first.
+func (r *resolver) resolveFrom(ctx context.Context, runs []sectionFile, first int, parts group) error {
 	for from := parts.from; from < parts.to; from += locatedParts {
 		to := min(from+locatedParts, parts.to)
-		located, err := locateAll(ctx, runs, group{from, to}, sh.policy)
+		located, err := locateAll(ctx, runs, group{from - first, to - first}, r.policy)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		err = inParallel(ctx, to-from, cap(idle), func(ctx context.Context, i int) error {
-			p := <-idle
-			defer func() { idle <- p }()
+		err = inParallel(ctx, to-from, cap(r.idle), func(ctx context.Context, i int) error {
+			p := <-r.idle
+			defer func() { r.idle <- p }()
 			if err := p.resolve(ctx, from+i, oneSectionOf(located, i)); err != nil {
 				return err
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			left--
-			sh.events.emit(Event{Kind: Resolved, Left: left}, "resolved a range of keys, %d are left", left)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.left--
+			r.events.emit(Event{Kind: Resolved, Left: r.left}, "resolved a range of keys, %d are left", r.left)
 			return nil
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	for range cap(idle) {
-		all.add((<-idle).verdict)
-	}
-	return all, nil
+	return nil
 }
 
 // oneSectionOf returns the reads of section i of each of some reads, unless it is empty.
@@ -97,7 +174,8 @@ type partFold struct {
 	lost     []candidate // rows of older segments
 	sections [][]byte    // of the winners
 	entries  []byte      // of foldInPartitions
-	verdict  *verdict    // of all parts that it has resolved
+	out      *winnerWriter
+	verdict  *verdict // of all parts that it has resolved
 
 	// These are only for Plan.ChecksOrder.
 	firstRanks   []segments.Instant // of the first new row of each slot
@@ -111,9 +189,9 @@ type heldRow struct {
 	hasDelete bool      // any row does
 }
 
-// resolve puts the winners of a part, and adds the rest to p.verdict.
+// resolve adds the winners of a part to p.out, and the rest to p.verdict.
 func (p *partFold) resolve(ctx context.Context, part int, reads []sectionRead) error {
-	p.sections = p.emptySections(p.sections, 2*len(p.batches))
+	p.sections = emptySections(p.sections, 2*len(p.batches))
 	for b, g := range p.batches {
 		most := total(p.originals[g.from:g.to], rowsOf) / int64(len(p.parts)) * 17 / 16
 		p.sections[b] = slices.Grow(p.sections[b], int(most)*markedRowBytes)
@@ -133,7 +211,7 @@ func (p *partFold) resolve(ctx context.Context, part int, reads []sectionRead) e
 	if err != nil {
 		return err
 	}
-	return p.files.put(ctx, winnersName(part), joinSections(p.sections))
+	return p.out.add(ctx, p.sections)
 }
 
 // fold folds the keys of a range. each passes their entries to a function, in order.

@@ -431,7 +431,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		}
 	}
 	if p.isShuffled() && policy.Tasks > 0 {
-		c.add(exchangeCost(p, keys, p.ranking(m.Settings)))
+		c.add(exchangeCost(p, keys, p.ranking(m.Settings), policy))
 	}
 	for _, s := range live(m.compacted) {
 		rows, index := s.Info.Counts.Rows(), s.WithLiveIndex().Info.Index
@@ -449,11 +449,13 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 }
 
 // exchangeCost is what the tasks of a shuffle with so many keys pay for their runs and winners in the store.
-func exchangeCost(p *Plan, keys int64, rule fold.Rule) Cost {
-	batches, parts := int64(len(p.Batches)), int64(p.of(TaskResolve)*p.Parts)
+func exchangeCost(p *Plan, keys int64, rule fold.Rule, policy Policy) Cost {
+	const perFile = 2 + 2*directReads // requests of one task
+	batches, resolves, writes := int64(len(p.Batches)), int64(p.of(TaskResolve)), int64(p.of(TaskWrite))
 	runs, winners := keys*int64(runEntryBytes(rule)), keys*linkBytes
+	files := resolves + winners/max(1, policy.mergeBytes())
 	return Cost{
-		Gets: 3*batches*parts + 4*parts*(batches+int64(p.of(TaskWrite))) + batches*smallReads, Puts: batches + parts,
+		Gets: perFile*(batches*resolves+files*writes) + 2*(runs+winners)/policy.ReadBytes + batches*smallReads, Puts: batches + files + 1,
 		ReadBytes: 3*runs + 2*winners, WriteBytes: runs + winners,
 	}
 }

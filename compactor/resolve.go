@@ -23,8 +23,9 @@ type verdict struct {
 	dirty losses
 	older losses
 
-	// In a shuffle, rows has only the older segments. won counts the winners of each original.
-	won []int64
+	// In a shuffle, rows has only the older segments. won counts the winners of each original, and winnerFiles names the files that list them.
+	won         []int64
+	winnerFiles []string
 
 	hasOlderRows bool // see Plan.ChecksOrder
 
@@ -55,6 +56,7 @@ func (v *verdict) add(w *verdict) {
 		v.won[i] += rows
 	}
 	v.links = append(v.links, w.links...)
+	v.winnerFiles = append(v.winnerFiles, w.winnerFiles...)
 	v.hasOlderRows = v.hasOlderRows || w.hasOlderRows
 	v.dirty.Superseded += w.dirty.Superseded
 	v.dirty.Deleted += w.dirty.Deleted

@@ -132,7 +132,10 @@ type runWriter struct {
 func (sh *shuffle) newRunWriter(rows int64) *runWriter {
 	mean := float64(rows) / float64(len(sh.parts))
 	room := int(mean+3*math.Sqrt(mean)) * runEntryBytes(sh.ranking) // enough for nearly all parts, because digests are random
-	sh.runSections = sh.emptySections(sh.runSections, len(sh.parts))
+	if sh.isShared {                                                // a store may still be reading the body of a request that was sent twice
+		sh.runSections = nil
+	}
+	sh.runSections = emptySections(sh.runSections, len(sh.parts))
 	w := &runWriter{sections: sh.runSections}
 	for i, part := range sh.parts {
 		w.ends = append(w.ends, binary.BigEndian.Uint64(part.Through[:8]))

@@ -1,12 +1,15 @@
 package compactor
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"iter"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -31,26 +34,62 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// joinSections returns the file of some sections, whose memory it keeps.
-func joinSections(sections [][]byte) *segments.Buffer {
-	directory := make([]byte, 0, len(sections)*directoryItemBytes)
+// sectionWriter makes a file whose sections come in pieces. It keeps the memory of the pieces.
+type sectionWriter struct {
+	pieces [][][]byte // by section
+	bytes  int64      // that it holds
+}
+
+func newSectionWriter(sections int) *sectionWriter {
+	return &sectionWriter{pieces: make([][][]byte, sections)}
+}
+
+// add appends a piece to a section.
+func (w *sectionWriter) add(section int, piece []byte) {
+	const overhead = 80 // of a piece, here and in a segments.Buffer
+	if len(piece) > 0 {
+		w.pieces[section] = append(w.pieces[section], piece)
+		w.bytes += int64(len(piece)) + overhead
+	}
+}
+
+// take returns the file, and begins the next one.
+func (w *sectionWriter) take() *segments.Buffer {
+	directory := make([]byte, 0, len(w.pieces)*directoryItemBytes)
 	offset := uint64(cap(directory))
-	for i, s := range sections {
+	for i, pieces := range w.pieces {
+		var size, crc uint32
+		for _, piece := range pieces {
+			size, crc = size+uint32(len(piece)), crc32.Update(crc, castagnoli, piece)
+		}
 		directory = little.AppendUint64(directory, offset)
-		directory = little.AppendUint32(directory, uint32(len(s)))
-		directory = little.AppendUint32(directory, crc32.Checksum(s, castagnoli))
+		directory = little.AppendUint32(directory, size)
+		directory = little.AppendUint32(directory, crc)
 		directory = little.AppendUint32(directory, crc32.Update(uint32(i), castagnoli, directory[i*directoryItemBytes:]))
-		offset += uint64(len(s))
+		offset += uint64(size)
 	}
 	file := new(segments.Buffer)
 	file.WriteWithoutCopy(directory)
-	for _, s := range sections {
-		file.WriteWithoutCopy(s)
+	for _, pieces := range w.pieces {
+		for _, piece := range pieces {
+			file.WriteWithoutCopy(piece)
+		}
 	}
+	clear(w.pieces)
+	w.bytes = 0
 	return file
 }
 
-// sectionFile reads a file of joinSections.
+// joinSections returns the file of some sections, whose memory it keeps.
+func joinSections(sections [][]byte) *segments.Buffer {
+	w := newSectionWriter(len(sections))
+	for i, s := range sections {
+		w.add(i, s)
+	}
+	return w.take()
+}
+
+// sectionFile reads a file of a sectionWriter.
 type sectionFile struct {
 	name   string
 	source segments.Source
@@ -117,6 +156,83 @@ func (r sectionRead) bytes() (n int64) {
 	}
 	return n
 }
+
+// locatedFiles is how many directories are read at once.
+const locatedFiles = 64
+
+// readAll yields the same sections of each of some files, in reads of about policy.ReadBytes. Each is valid until the next.
+func readAll(ctx context.Context, files []sectionFile, g group, policy Policy) iter.Seq2[sectionBytes, error] {
+	return func(yield func(sectionBytes, error) bool) {
+		for some := range slices.Chunk(files, locatedFiles) {
+			located, err := locateAll(ctx, some, g, policy)
+			if err != nil {
+				yield(sectionBytes{}, err)
+				return
+			}
+			var reads []sectionRead
+			var firsts []int
+			for _, whole := range located {
+				for first := 0; first < len(whole.sections); {
+					end, size := first+1, int64(whole.sections[first].bytes)
+					for ; end < len(whole.sections) && size+int64(whole.sections[end].bytes) <= policy.ReadBytes; end++ {
+						size += int64(whole.sections[end].bytes)
+					}
+					reads, firsts = append(reads, sectionRead{whole.file, whole.sections[first:end]}), append(firsts, first)
+					first = end
+				}
+			}
+			i := 0
+			for bytes, err := range readSections(ctx, slices.Values(reads), policy) {
+				if !yield(sectionBytes{firsts[i], reads[i].sections, bytes}, err) || err != nil {
+					return
+				}
+				i++
+			}
+		}
+	}
+}
+
+// sectionBytes is the contents of neighbouring sections.
+type sectionBytes struct {
+	first    int // counts from the first section that was asked for
+	sections []section
+	bytes    []byte
+}
+
+// mergeBytes is the size at which a file that merges others ends.
+func (p Policy) mergeBytes() int64 { return min(p.FoldBytes/2, 256<<20) }
+
+// fetch copies the same sections of some files to a temporary file, with a few large requests for each. The copies count their sections
+// from g.from, and there are fewer of them: the sections of neighbouring files are concatenated.
+func fetch(ctx context.Context, files []sectionFile, g group, policy Policy, to *keypages.Store) (copies []sectionFile, _ error) {
+	merged := newSectionWriter(g.to - g.from)
+	flush := func() error {
+		kept, err := to.Spill(merged.take())
+		if err != nil {
+			return fmt.Errorf("%w: %w", errNoDisk, err)
+		}
+		copies = append(copies, sectionFile{"a temporary file", kept})
+		return nil
+	}
+	for read, err := range readAll(ctx, files, g, policy) {
+		if err == nil && merged.bytes >= policy.mergeBytes() {
+			err = flush()
+		}
+		if err != nil {
+			return nil, err
+		}
+		rest := bytes.Clone(read.bytes)
+		for i, s := range read.sections {
+			merged.add(read.first+i, rest[:s.bytes])
+			rest = rest[s.bytes:]
+		}
+	}
+	err := cmp.Or(ctx.Err(), flush())
+	return copies, err
+}
+
+// directReads is how often a task reads from the same files before it pays to fetch them.
+const directReads = 2
 
 // locateAll locates the same sections in each of some files.
 func locateAll(ctx context.Context, files []sectionFile, g group, policy Policy) ([]sectionRead, error) {
@@ -194,14 +310,15 @@ func (e *localExchange) open(name string) sectionFile {
 	return sectionFile{"a temporary file", kept.(segments.Source)}
 }
 
-// sharedExchange is for the tasks of a saved plan. Its files lie beside their results, and are deleted with them.
+// sharedExchange is for the tasks of a saved plan. Its files are spread over the folders of the job, and are deleted with its results.
 type sharedExchange struct{ *checkpoint }
 
 // exchangeSuffix tells these files from the results, which are JSON.
 const exchangeSuffix = ".sections"
 
 func (e sharedExchange) key(name string) string {
-	return manifest.CheckpointKey(e.job, e.name(name+exchangeSuffix))
+	folder := manifest.SpreadFolder(e.job, int(crc32.Checksum([]byte(name), castagnoli)>>1))
+	return manifest.CheckpointKey(folder, e.name(name+exchangeSuffix))
 }
 
 func (e sharedExchange) put(ctx context.Context, name string, file *segments.Buffer) error {

@@ -1,6 +1,7 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -22,6 +23,9 @@ import (
 // So each key is hashed once, and the time is linear in the rows. A batch, a part and a stretch each fit into the memory. The older
 // segments are searched for the keys of each part, and get their deletion vectors with the commit.
 //
+// The requests are linear in the rows, too. The winners of many parts share a file, and a task that has several parts or stretches
+// fetches all its sections of a file at once.
+//
 // The rounds are in runs.go, parts.go and stretches.go. With fold=all there is only the last.
 type shuffle struct {
 	*worker
@@ -38,9 +42,9 @@ type shuffle struct {
 	runSections [][]byte // of the last run
 }
 
-// emptySections returns n sections, in the memory of some that were put if that is free again.
-func (sh *shuffle) emptySections(put [][]byte, n int) [][]byte {
-	if put == nil || sh.isShared { // a store may still be reading the body of a request that was sent twice
+// emptySections returns n sections, in the memory of some that are no longer needed, unless these are nil.
+func emptySections(put [][]byte, n int) [][]byte {
+	if put == nil {
 		return make([][]byte, n)
 	}
 	for i := range put {
@@ -195,7 +199,7 @@ func (sh *shuffle) do(ctx context.Context) (*manifest.Compact, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := sh.newStretchWriter(d, sh.plan.Range())
+	w := sh.newStretchWriter(d, sh.plan.Range(), v.winnerFiles)
 	defer w.close()
 	all, err := sh.writeAll(ctx, d.Ranges, w.writeRange)
 	if err != nil {
@@ -233,12 +237,12 @@ func (sh *shuffle) doTask(ctx context.Context, index int) error {
 	if err := sh.checkpoint.needs(ctx, resolves); err != nil {
 		return err
 	}
-	d, err := sh.sharedDivision(ctx)
+	d, winners, err := sh.sharedDivision(ctx)
 	if err != nil {
 		return err
 	}
 	_, err = sh.writeTask(ctx, index-resolves, d.Ranges, func(ctx context.Context, r segments.Range) (*written, error) {
-		w := sh.newStretchWriter(d, r)
+		w := sh.newStretchWriter(d, r, winners)
 		defer w.close()
 		return w.writeRange(ctx, r)
 	})
@@ -258,7 +262,27 @@ func (sh *shuffle) doResolveTask(ctx context.Context, index int) error {
 	if err != nil {
 		return err
 	}
-	return sh.checkpoint.saveVerdict(ctx, index, v)
+	if err := sh.checkpoint.saveVerdict(ctx, index, v); err != nil {
+		return err
+	}
+	sh.divideIfLast(ctx)
+	return nil
+}
+
+// divideIfLast saves the division if all resolve tasks are done. Otherwise all write tasks would begin by reading all verdicts, at the same
+// moment. They still do that after an error, and report it.
+func (sh *shuffle) divideIfLast(ctx context.Context) {
+	names, err := sh.topic.Checkpoints(ctx, sh.checkpoint.job)
+	if err != nil {
+		return
+	}
+	sh.checkpoint.done = set(names)
+	for index := range sh.plan.of(TaskResolve) {
+		if !sh.checkpoint.has(index) {
+			return
+		}
+	}
+	_, _, _ = sh.sharedDivision(ctx)
 }
 
 func (sh *shuffle) makeMissingRuns(ctx context.Context, batches group) error {
@@ -274,15 +298,29 @@ func (sh *shuffle) makeMissingRuns(ctx context.Context, batches group) error {
 	return nil
 }
 
-// sharedDivision reads the results of all resolve tasks only if no write task has saved the division yet.
-func (sh *shuffle) sharedDivision(ctx context.Context) (*division, error) {
-	if c := sh.checkpoint; c.done[c.name(divisionResult)] {
-		d := new(division)
-		return d, c.load(ctx, divisionResult, d)
+// winnerList is the result that names the files of winners of all resolve tasks. They are no part of the division, because a run that
+// does all rounds saves a division, too, and keeps its files to itself.
+type winnerList struct {
+	Files []string `json:"files"`
+}
+
+const winnersResult = "winners"
+
+// sharedDivision also returns the files of winners. It reads the results of all resolve tasks only if no write task has saved both yet.
+func (sh *shuffle) sharedDivision(ctx context.Context) (*division, []string, error) {
+	c := sh.checkpoint
+	if c.done[c.name(divisionResult)] && c.done[c.name(winnersResult)] {
+		d, winners := new(division), new(winnerList)
+		err := cmp.Or(c.load(ctx, divisionResult, d), c.load(ctx, winnersResult, winners))
+		return d, winners.Files, err
 	}
 	v, err := sh.loadVerdicts(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return sh.agreeOn(ctx, sh.divide(v))
+	if _, _, err := agree(ctx, c, winnersResult, &winnerList{v.winnerFiles}); err != nil {
+		return nil, nil, err
+	}
+	d, err := sh.agreeOn(ctx, sh.divide(v))
+	return d, v.winnerFiles, err
 }

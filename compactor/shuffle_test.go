@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -185,4 +188,47 @@ func TestAForecastOfAShuffleIsThatOfAJoin(t *testing.T) {
 	if all[0] != all[1] || all[0].Segments != 6 {
 		t.Errorf("the footprints are %+v", all)
 	}
+}
+
+func TestTheRequestsOfASharedShuffleAreLinearInItsRows(t *testing.T) {
+	tier.Slow(t)
+	requestsFor := func(originals int) (all int64, byFolder map[string]int64) {
+		w := newPagelessWorld(t, originals)
+		w.policy.Memory, w.policy.RangeBytes = smallMemory, smallMemory/4
+		var mu sync.Mutex
+		byFolder = make(map[string]int64)
+		topic, _ := w.hooked(func(_ int64, op fault.Op) fault.Fault {
+			mu.Lock()
+			defer mu.Unlock()
+			if strings.HasSuffix(op.Key, exchangeSuffix) {
+				all++
+				byFolder[path.Dir(op.Key)]++
+			}
+			return fault.None
+		})
+		w.doRounds(topic, 2, true)
+		if got, want := len(w.rows()), 900*originals+100; got != want {
+			t.Errorf("%d rows are live, want %d", got, want)
+		}
+		return all, byFolder
+	}
+	few, _ := requestsFor(6)
+	many, byFolder := requestsFor(60)
+	if many > 12*few {
+		t.Errorf("ten times the rows take %d requests in place of %d", many, few)
+	}
+	if most := slices.Max(slices.Collect(maps.Values(byFolder))); most > many/8 {
+		t.Errorf("one folder gets %d of %d requests", most, many)
+	}
+}
+
+func TestTasksWithoutADiskReadEachSectionByItself(t *testing.T) {
+	w := newPagelessWorld(t, 8)
+	w.policy.Memory, w.policy.RangeBytes = smallMemory, smallMemory/4
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	w.doRounds(w.Topic.Topic, 2, true)
+	if len(w.rows()) != 7300 {
+		t.Errorf("%d rows are live", len(w.rows()))
+	}
+	w.wantNoOrphans(nil)
 }

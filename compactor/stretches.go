@@ -2,11 +2,12 @@ package compactor
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -81,17 +82,19 @@ func (sh *shuffle) stretchesOf(r segments.Range) []stretch {
 }
 
 // foldStretch opens the originals of a stretch, and finds which of their rows are left.
-func (sh *shuffle) foldStretch(ctx context.Context, st stretch, isSpared map[string]bool) (*folded, error) {
+func (w *stretchWriter) foldStretch(ctx context.Context, st stretch) (*folded, error) {
+	sh := w.shuffle
 	sources := sh.sourcesOf(st.group)
 	if err := sh.ordering(false).openAll(ctx, sources, false); err != nil {
 		return nil, err
 	}
 	v := newVerdict(sources)
-	for winners, err := range sh.readWinners(ctx, sh.batchesOf(st.group)) {
+	batches := sh.batchesOf(st.group)
+	for read, err := range readAll(ctx, w.winners, group{batches.from - w.firstBatch, batches.to - w.firstBatch}, sh.policy) {
 		if err != nil {
 			return nil, err
 		}
-		for ; len(winners) >= markedRowBytes; winners = winners[markedRowBytes:] {
+		for winners := read.bytes; len(winners) >= markedRowBytes; winners = winners[markedRowBytes:] {
 			c, merges := markedRow(winners)
 			if i := sh.originalAt(c.place) - st.from; 0 <= i && i < len(sources) {
 				v.rows[i].add(c.row)
@@ -100,7 +103,7 @@ func (sh *shuffle) foldStretch(ctx context.Context, st stretch, isSpared map[str
 		}
 	}
 	for _, s := range sources {
-		s.isSpared = isSpared[s.segment.Object]
+		s.isSpared = w.isSpared[s.segment.Object]
 	}
 	return sh.settleSources(ctx, sources, v)
 }
@@ -114,50 +117,59 @@ func (w *worker) ordering(byEventTime bool) *worker {
 	return &worker{run: w.run, m: &v, plan: w.plan, policy: w.policy}
 }
 
-// readWinners yields the same sections of the winners of each part.
-func (sh *shuffle) readWinners(ctx context.Context, sections group) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
-		for from := 0; from < len(sh.parts) && !sh.rule.KeepsAll(); from += locatedParts {
-			var files []sectionFile
-			for part := from; part < min(from+locatedParts, len(sh.parts)); part++ {
-				files = append(files, sh.files.open(winnersName(part)))
-			}
-			reads, err := locateAll(ctx, files, sections, sh.policy)
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for bytes, err := range readSections(ctx, slices.Values(reads), sh.policy) {
-				if !yield(bytes, err) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // stretchWriter writes ranges of a division, in order.
 type stretchWriter struct {
 	*shuffle
 	isSpared map[string]bool
 	within   group   // the originals of all its ranges
 	donors   *donors // nil until a row needs them
+
+	stored     []sectionFile // all files of winners
+	winners    []sectionFile // the same, or what was fetched of them
+	firstBatch int           // of the first section of winners
+	disk       keypages.Store
 }
 
 // newStretchWriter returns a writer for the ranges in r, which the caller must close.
-func (sh *shuffle) newStretchWriter(d *division, r segments.Range) *stretchWriter {
-	return &stretchWriter{shuffle: sh, isSpared: set(d.Spared), within: sh.originalsIn(r)}
+func (sh *shuffle) newStretchWriter(d *division, r segments.Range, winnerFiles []string) *stretchWriter {
+	w := &stretchWriter{shuffle: sh, isSpared: set(d.Spared), within: sh.originalsIn(r)}
+	for _, name := range winnerFiles {
+		w.stored = append(w.stored, sh.files.open(name))
+	}
+	w.winners = w.stored
+	return w
 }
 
 func (w *stretchWriter) close() {
+	w.disk.Close()
 	if w.donors != nil {
 		w.donors.close()
 	}
 }
 
+// fetchWinners copies the winners of all stretches to a temporary file, if there is room.
+func (w *stretchWriter) fetchWinners(ctx context.Context) error {
+	w.disk.Close()
+	w.winners, w.firstBatch = w.stored, 0
+	batches := w.batchesOf(w.within)
+	copies, err := fetch(ctx, w.stored, batches, w.policy, &w.disk)
+	if errors.Is(err, errNoDisk) {
+		w.disk.Close()
+		return nil
+	}
+	w.winners, w.firstBatch = copies, batches.from
+	return err
+}
+
 func (w *stretchWriter) writeRange(ctx context.Context, r segments.Range) (*written, error) {
 	all := new(written)
-	for _, st := range w.stretchesOf(r) {
+	stretches := w.stretchesOf(r)
+	if w.isShared && len(stretches) > directReads {
+		if err := w.fetchWinners(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, st := range stretches {
 		one, err := w.writeStretch(ctx, st)
 		if err != nil {
 			return nil, err
@@ -173,13 +185,13 @@ func (w *stretchWriter) writeRange(ctx context.Context, r segments.Range) (*writ
 }
 
 func (w *stretchWriter) writeStretch(ctx context.Context, st stretch) (*written, error) {
-	f, err := w.foldStretch(ctx, st, w.isSpared)
+	f, err := w.foldStretch(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(f.sources, func(s *source) bool { return s.merges }) {
 		if w.donors == nil {
-			if w.donors, err = w.gatherDonors(ctx, group{st.from, w.within.to}); err != nil {
+			if w.donors, err = w.gatherDonors(ctx, w.stored, group{st.from, w.within.to}); err != nil {
 				return nil, err
 			}
 		}

@@ -80,7 +80,7 @@ func basisOf(m *version, p *Plan) (string, error) {
 	settings := m.Manifest.Settings // those of the version depend on the memory of this process
 	basis := []any{m.Topic, m.Horizon, p.To, list, m.Quarantined, settings.AsStored()}
 	if p.isShuffled() {
-		basis = append(basis, "shuffle") // so the plan is void for a release that would misread its results
+		basis = append(basis, "shuffle 2") // so the plan is void for a release that would misread its results
 	}
 	return digestOf(basis)
 }
@@ -244,11 +244,13 @@ type savedVerdict struct {
 	Older losses   `json:"older"`
 	Won   []int64  `json:"won,omitempty"`
 
-	HasOlderRows bool `json:"older_rows,omitempty"`
+	WinnerFiles  []string `json:"winner_files,omitempty"`
+	HasOlderRows bool     `json:"older_rows,omitempty"`
 }
 
 func (c *checkpoint) saveVerdict(ctx context.Context, index int, v *verdict) error {
-	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older, Won: v.won, HasOlderRows: v.hasOlderRows}
+	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older, Won: v.won}
+	saved.WinnerFiles, saved.HasOlderRows = v.winnerFiles, v.hasOlderRows
 	for i := range v.rows {
 		body, err := v.rows[i].bitmap().ToBytes()
 		if err != nil {
@@ -267,7 +269,7 @@ func (c *checkpoint) loadVerdict(ctx context.Context, index int, sources []*sour
 	}
 	v := newVerdict(sources)
 	v.links, v.dirty, v.older = linksOf(saved.Links), saved.Dirty, saved.Older
-	v.won = saved.Won
+	v.won, v.winnerFiles = saved.Won, saved.WinnerFiles
 	if len(saved.Rows) != len(sources) {
 		return nil, fmt.Errorf("%w: task %d is about %d segments, want %d", manifest.ErrInvariant, index, len(saved.Rows), len(sources))
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -153,15 +155,26 @@ func (t *Topic) SavedPlans(ctx context.Context) ([]JobID, error) {
 	return jobs, nil
 }
 
+// checkpointObjects yields what is saved of a job, in all its folders.
+func (t *Topic) checkpointObjects(ctx context.Context, job JobID) iter.Seq2[objstore.Entry, error] {
+	return func(yield func(objstore.Entry, error) bool) {
+		for entry, err := range t.store.List(ctx, t.key("j/"+string(job)), "") {
+			owner, _ := JobOf(strings.TrimPrefix(entry.Key, t.key("")))
+			if (err != nil || owner == job) && !yield(entry, err) {
+				return
+			}
+		}
+	}
+}
+
 // Checkpoints lists the names of what is saved of a job.
 func (t *Topic) Checkpoints(ctx context.Context, job JobID) ([]string, error) {
 	var names []string
-	folder := t.checkpointKey(job, "")
-	for entry, err := range t.store.List(ctx, folder, "") {
+	for entry, err := range t.checkpointObjects(ctx, job) {
 		if err != nil {
 			return nil, fmt.Errorf("list checkpoints of topic %q: %w", t.Name(), err)
 		}
-		names = append(names, strings.TrimPrefix(entry.Key, folder))
+		names = append(names, path.Base(entry.Key))
 	}
 	return names, nil
 }
@@ -170,7 +183,7 @@ func (t *Topic) Checkpoints(ctx context.Context, job JobID) ([]string, error) {
 func (t *Topic) DeleteCheckpoints(ctx context.Context, job JobID) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxSmallRequests)
-	for entry, err := range t.store.List(ctx, t.checkpointKey(job, ""), "") {
+	for entry, err := range t.checkpointObjects(ctx, job) {
 		g.Go(func() error {
 			if err != nil {
 				return err

@@ -480,5 +480,5 @@ func JobOf(key string) (JobID, bool) {
 	if len(folders) != 3 || !slices.Contains(jobFolders, folders[0]+"/") {
 		return "", false
 	}
-	return JobID(folders[1]), true
+	return JobID(withoutPartition(folders[1])), true
 }

@@ -26,6 +26,24 @@ import (
 //	b/<job>/<name>_<ledger>.<entry>          a deletion vector of it
 //	p/<job>/<list>_<key>_<commit>_<digest>   a node of a list, with the key of its first item
 
+// A store limits the requests for each prefix, so a job that many machines share spreads its objects over several folders: <job>-p00
+// to <job>-p31. They sort next to the job's own folder, so a program that takes them for other jobs still treats them as it does that job.
+const partitions, partitionMark = 32, "-p"
+
+// SpreadFolder is for the jobs of this module. It returns what stands for a job in the keys of the nth share of its objects.
+func SpreadFolder(job JobID, n int) JobID {
+	return JobID(fmt.Sprintf("%s%s%02d", job, partitionMark, n%partitions))
+}
+
+// withoutPartition undoes SpreadFolder, and returns any other name of a folder as it is.
+func withoutPartition(folder string) string {
+	job, isPartition := strings.CutSuffix(strings.TrimRight(folder, "0123456789"), partitionMark)
+	if isPartition && len(folder) == len(job)+len(partitionMark+"00") {
+		return job
+	}
+	return folder
+}
+
 // ObjectName names the nth object of a process that works on a job. process is "" for the
 // process that began the job.
 func ObjectName(process string, n int) string {
