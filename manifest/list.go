@@ -245,6 +245,46 @@ func getItem[T item](ctx context.Context, n *nodes, l list[T], k key) (found T, 
 	return found, false, nil
 }
 
+// getItems calls found for the items with some keys, in order. It sorts the keys, and reads only the nodes that may have them. The items
+// are shared, and must not be changed.
+func getItems[T item](ctx context.Context, n *nodes, l list[T], keys []key, found func(*T)) error {
+	type lookup struct {
+		ref   node
+		keys  []key
+		items []T
+		err   error
+	}
+	search := func(items []T, keys []key) {
+		for _, k := range keys {
+			if i := below(items, k); i < len(items) && items[i].key() == k {
+				found(&items[i])
+			}
+		}
+	}
+	slices.SortFunc(keys, key.compare)
+	var lookups []lookup
+	for len(keys) > 0 && isInNodes(l, keys[0]) {
+		ref, next, err := itemAt(ctx, n, *l.Nodes, keys[0], firstKey(l, endKey))
+		if err != nil {
+			return err
+		}
+		count, _ := slices.BinarySearchFunc(keys, next, key.compare)
+		lookups, keys = append(lookups, lookup{ref: ref, keys: keys[:count]}), keys[count:]
+	}
+	loads := ahead.Reader[lookup, lookup]{MaxJobs: maxSmallRequests, Do: func(ctx context.Context, one lookup) lookup {
+		one.items, one.err = load[T](ctx, n, one.ref)
+		return one
+	}}
+	for one := range loads.Run(ctx, slices.Values(lookups)) {
+		if one.err != nil {
+			return one.err
+		}
+		search(one.items, one.keys)
+	}
+	search(l.Items, keys)
+	return ctx.Err()
+}
+
 // maxSmallRequests is how many small objects are read or deleted at a time.
 const maxSmallRequests = 32
 

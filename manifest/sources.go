@@ -48,6 +48,25 @@ func (m *Manifest) Source(ctx context.Context, name string) (Source, bool, error
 	return getItem(ctx, m.nodes, m.lists.Sources, nameKey(name))
 }
 
+// SourcesNamed returns those of some named inputs that are known. It reads each node of the lists once, and many at a time, so it suits
+// any number of names in any order.
+func (m *Manifest) SourcesNamed(ctx context.Context, names []string) (map[string]Source, error) {
+	var sorted, unsorted []key
+	for _, name := range names {
+		if m.HasManySources() && isSortable(name) {
+			sorted = append(sorted, key{name: name})
+		} else {
+			unsorted = append(unsorted, nameKey(name))
+		}
+	}
+	known := make(map[string]Source)
+	err := getItems(ctx, m.nodes, m.lists.SortedSources, sorted, func(s *sortedSource) { known[s.Name] = Source(*s) })
+	if err != nil {
+		return nil, err
+	}
+	return known, getItems(ctx, m.nodes, m.lists.Sources, unsorted, func(s *Source) { known[s.Name] = *s })
+}
+
 // SourcesWithPrefix yields the sources whose names begin with a prefix, in order of their names. It yields none unless
 // HasManySources is true.
 //
@@ -87,12 +106,17 @@ func (m *Manifest) AllSources(ctx context.Context) iter.Seq2[Source, error] {
 // changeSources stores the sources that are later states of known ones, or new, and deletes those to forget. unsorted has
 // further changes of the first list.
 func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget []string, unsorted []change[Source]) error {
+	names := make([]string, len(sources))
+	for i := range sources {
+		names[i] = sources[i].Name
+	}
+	stored, err := m.SourcesNamed(ctx, names)
+	if err != nil {
+		return err
+	}
 	var later []Source
 	for _, s := range sources {
-		known, isKnown, err := m.Source(ctx, s.Name)
-		if err != nil {
-			return err
-		}
+		known, isKnown := stored[s.Name]
 		if isKnown && s.Target() != known.Target() {
 			return ErrReserved
 		}
@@ -119,7 +143,7 @@ func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []stri
 	if slices.ContainsFunc(sources, Source.hasTimedSum) {
 		m.require(timedSums)
 	}
-	if !m.HasManySources() && sumOf(m.lists.Sources).Items > m.nodes.maxUnsorted() {
+	if !m.HasManySources() && max(sumOf(m.lists.Sources).Items, int64(len(sources))) > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {
 			return err
 		}
