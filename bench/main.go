@@ -47,6 +47,7 @@ var benchmarks = []benchmark{
 	{"first", "CPU time of a first compaction of N/10 and N keys in 64 MiB, and of one in eight tasks against one", 10_000_000, runFirst, true},
 	{"backfill", "CPU time of a backfill of eight files in 16 tasks against one sync; four rows to a key", 16_000_000, runBackfill, true},
 	{"backfill-bucket", "N rows from Parquet files in a bucket to a table, by 16 tasks in 512 MiB; DuckDB compares the table with the files", 100_000_000, runBucketBackfill, true},
+	{"backfill-requests", "requests of backfills of N/10 and N keys in 128 MiB as a bucket sees them, and the estimates of their plans", 20_000_000, runBackfillRequests, true},
 	{"steady", "CPU time of cycle N against cycle 20, at one a minute; 1,000 changes to a million keys", 2000, runSteady, true},
 	{"steady-tidy", "the same if each file is removed after its cycle, so that the source does not grow", 2000, runSteadyTidy, true},
 	{"changes", "bytes that a cycle reads for 1,000 changes to N/10 and N keys", 10_000_000, runChanges, false},

@@ -191,15 +191,6 @@ func KnownAnywhere(ctx context.Context, t *manifest.Topic, keys [][]byte, s Sett
 	return f.isKnown, nil
 }
 
-// forgetBackfill deletes what is left of a committed backfill. Its lists of table files have the bounds of keys and values.
-func forgetBackfill(ctx context.Context, t *manifest.Topic) error {
-	m, err := t.Recent(ctx)
-	if err != nil || m.Backfill.CommittedIn == 0 {
-		return err
-	}
-	return t.DeleteCheckpoints(ctx, m.Backfill.Plan)
-}
-
 // everywhere looks at all places, and then clears them. The topic comes first: its commit records the keys,
 // also those that only another place has, so that Check finds them if this process is killed.
 func everywhere(ctx context.Context, f *finder, s Settings) (r Result, err error) {

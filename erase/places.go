@@ -37,6 +37,7 @@ type place interface {
 //	tables elsewhere                the record that publish makes
 //	topics of dead letters, rejects the record that their writer makes, their names, or their messages
 //	files of rejects                the record that ingest makes
+//	the rejects of backfills        the folders of their plans
 //	the history, with its places    its name
 func placesOf(ctx context.Context, f *finder, s Settings) ([]place, error) {
 	recorded, err := f.topic.Places(ctx)
@@ -57,6 +58,7 @@ func placesOf(ctx context.Context, f *finder, s Settings) ([]place, error) {
 			all = append(all, &rejectFile{Place: p, judge: judge})
 		}
 	}
+	all = append(all, &backfillRejects{judge: judge})
 	s.Check = nil // it is for the messages of the topic itself
 	isListed := slices.ContainsFunc(names.Histories(f.topic.Name()), func(name string) bool { return slices.Contains(s.Survey.names, name) })
 	return append(all, &history{origin: f, settings: s, isListed: isListed}), nil

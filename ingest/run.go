@@ -72,8 +72,9 @@ type Settings struct {
 	// ResyncOf is for the jobs of this module. It is the version of the topic that a temporary topic stands for. Other programs leave it nil.
 	ResyncOf *manifest.Manifest
 
-	// IsSplit is for the backfills of this module. Other programs leave it false.
+	// IsSplit and Piece are for the backfills of this module. Other programs leave them zero.
 	IsSplit bool
+	Piece   cursor.Piece
 
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
@@ -291,7 +292,7 @@ func withAdvice(err, advice error) error {
 func (s Settings) stream(unit format.Unit, search *cursor.Search, open openFunc) *cursor.Stream {
 	return cursor.NewStream(cursor.Settings{
 		Format: s.Format, Unit: unit, Source: s.Source, Origin: s.Origin, Log: cursor.Log(s.Log), Grows: s.Grows, Search: search,
-		IsBeingWritten: s.IsBeingWritten, ResyncOf: s.ResyncOf,
+		IsBeingWritten: s.IsBeingWritten, ResyncOf: s.ResyncOf, Piece: s.Piece,
 	}, open)
 }
 

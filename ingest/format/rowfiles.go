@@ -62,7 +62,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	}
 	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: s.Batching}
 	text.Memory, text.SkipBytes = s.Memory, s.skipBytes()
-	guess := &guessed{warn: s.Warn}
+	guess := &guessed{warn: s.Warn, findings: s.Findings}
 	defer guess.flush()
 	var file rows.File
 	var err error
@@ -155,12 +155,18 @@ func (s *Settings) skipBytes() int64 {
 // the first record what is unsure about the header.
 type guessed struct {
 	format
-	warn    func(string)
-	warning atomic.Pointer[string]
-	unsure  string
+	warn      func(string)
+	findings  *mapping.Findings // may be nil
+	isWestern atomic.Bool       // and the caller was not warned yet
+	unsure    string
 }
 
-func (g *guessed) note(text string) { g.warning.Store(&text) }
+func (g *guessed) note(encoding string) {
+	if g.findings != nil {
+		mapping.SetGuessedEncoding(g.findings, encoding)
+	}
+	g.isWestern.Store(encoding == textfile.Western)
+}
 
 func (g *guessed) over(f format) format {
 	g.format = f
@@ -186,8 +192,8 @@ func (g *guessed) step() mapping.Step {
 func (*guessed) describe(*record.ColumnBatch) {}
 
 func (g *guessed) flush() {
-	if g.warning.Load() != nil {
-		g.warn(*g.warning.Swap(nil))
+	if g.isWestern.Load() && g.isWestern.Swap(false) { // other code pages look the same
+		g.warn("the text is not UTF-8, and is read as Windows-1252; if its letters come out wrong, name its encoding, as in `--encoding windows-1250`")
 	}
 }
 
@@ -226,7 +232,7 @@ func sectionOf(in io.Reader) *io.SectionReader {
 }
 
 // decode returns a text in UTF-8, or an error if it is of another format.
-func decode(in *bufio.Reader, s *Settings, warn func(string)) (io.Reader, error) {
+func decode(in *bufio.Reader, s *Settings, guessed func(encoding string)) (io.Reader, error) {
 	encoding := s.Encoding
 	found, _ := textfile.Detect(in)
 	if found == "" {
@@ -241,7 +247,7 @@ func decode(in *bufio.Reader, s *Settings, warn func(string)) (io.Reader, error)
 	if s.MayBeUTF8 {
 		open = textfile.DecodeUsual
 	}
-	text, err := open(in, encoding, warn)
+	text, err := open(in, encoding, guessed)
 	if found == "" || err != nil {
 		return text, err
 	}

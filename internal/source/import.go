@@ -146,9 +146,6 @@ func (t *Import) Progress(bytes int64) {
 	t.addProgress(bytes)
 }
 
-// StopAtRejects makes the first record that cannot be added stop the import, whatever the options say.
-func (t *Import) StopAtRejects() { t.rejects = nil }
-
 // RepeatsRejects says that an earlier import has kept all rejects of this one. They are then only counted.
 func (t *Import) RepeatsRejects() {
 	if t.rejects != nil {
@@ -235,7 +232,7 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	if j.Rejects != "" {
 		t.rejects = &rejects{of: topic, env: &j.Env, name: j.Rejects, folder: j.folder}
 		if other := j.Env.RejectsOf; other != nil {
-			t.rejects.of, t.rejects.env = other.Topic, &other.Env
+			t.rejects.of, t.rejects.env, t.rejects.hold = other.Topic, &other.Env, other.Hold
 		}
 	}
 	t.Result = Result{Topic: topic.Name(), Result: t.Nothing(ingest.Empty)}

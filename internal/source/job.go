@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Env connects an import with its program. Only Store is required.
@@ -94,6 +95,9 @@ type Env struct {
 type RejectsOf struct {
 	Topic *manifest.Topic
 	Env   Env
+
+	// Hold gets the rejects instead, unless it is nil.
+	Hold func(context.Context, []segments.Message) error
 }
 
 // Work adds an input to a topic. After an error the result is what was added before.

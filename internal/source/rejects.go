@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
 	"github.com/ledgerfold/ledgerfold/internal/util/lockedfile"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -28,20 +29,24 @@ type rejects struct {
 	file    string          // from which records come, if there are several
 	topic   *manifest.Topic // nil: a file, or not known yet
 
-	areRepeated bool // an earlier import has kept the same records; see Import.RepeatsRejects
+	hold        func(context.Context, []segments.Message) error // see RejectsOf.Hold
+	areRepeated bool                                            // an earlier import has kept the same records; see Import.RepeatsRejects
 }
 
 // keep is an ingest.Settings.Reject.
 func (r *rejects) keep(ctx context.Context, list []segments.Message) error {
-	if r.of == nil {
-		return nil
-	}
 	for _, m := range list {
 		for i := range m.Properties {
-			if p := &m.Properties[i]; r.file != "" && p.Key == "reject.place" {
+			if p := &m.Properties[i]; r.file != "" && p.Key == appender.RejectPlace {
 				p.Value = slices.Concat([]byte(r.file), []byte(": "), p.Value)
 			}
 		}
+	}
+	if r.hold != nil {
+		return r.hold(ctx, list)
+	}
+	if r.of == nil {
+		return nil
 	}
 	if !r.isKnown {
 		if err := r.open(ctx); err != nil {

@@ -1,11 +1,15 @@
 package cases
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -14,7 +18,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/s3proxy"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/objstore/open"
 )
 
 // backlog is a folder with files of changes, and a store.
@@ -167,4 +173,81 @@ func TestAirflowBackfillsPostgresUnderWrites(t *testing.T) {
 		t.Errorf("%d tasks were killed and repeated, and the next cycle gave %+v", n, next)
 	}
 	r.compare("select * from orders", r.deltaScan("orders"))
+}
+
+// The files are as DMS writes them by default: without a header, and the full load without an operation.
+func TestAirflowBackfillsAFolderOfDMSThroughThrottling(t *testing.T) {
+	tier.Third(t)
+	t.Parallel()
+	const loaded, changeFiles, changes = 300_000, 6, 5000
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	server, dir := peers.S3(t), t.TempDir()
+	bucket, err := open.Open(t.Context(), server.URL(), server.Getenv)
+	must(err)
+	write := func(name string, text []byte) {
+		must(os.WriteFile(filepath.Join(dir, name), text, 0o600))
+		must(bucket.Put(t.Context(), "dms/orders/"+name, bytes.NewReader(text)))
+	}
+	var text []byte
+	for id := range loaded {
+		text = fmt.Appendf(text, "%d,0,\"customer, number %[1]d\"\n", id)
+	}
+	write("LOAD00000001.csv", text)
+	random := rand.New(rand.NewPCG(1, 99))
+	for file := range changeFiles {
+		text = nil
+		for i := range changes {
+			text = fmt.Appendf(text, "%c,%d,%d,changed\n", "IUUD"[random.IntN(4)], random.IntN(loaded+loaded/10), 1+file*changes+i)
+		}
+		write(fmt.Sprintf("20260301-10000%d000.csv", file), text)
+	}
+
+	proxy, err := s3proxy.Start(server.Endpoint(), 100)
+	must(err)
+	defer proxy.Close()
+	address := func(prefix string) string {
+		return strings.Replace(server.PrefixURL(prefix), server.Endpoint(), proxy.URL, 1)
+	}
+	file := fmt.Sprintf("sources: [{from: %q, topic: orders, key: id, columns: [Op, id, n, note], delete-when: Op=D}]", address("dms/orders/"))
+	env := append(server.Env(), "LEDGERFOLD_STORE="+address("store"))
+	path, repeated := unreliablePath(t)
+	runDAG(t, "backfill_orders", file, append(env, path)...)
+	counts := proxy.Take()
+	t.Logf("%d requests were served, and %d refused", counts.Gets+counts.Puts, counts.Refused)
+	if n := repeated(); n != 16 || counts.Refused == 0 {
+		t.Errorf("%d tasks were killed and repeated, and %d requests were refused", n, counts.Refused)
+	}
+
+	importers := make(map[string]bool) // by the folders of their segments
+	for e, err := range bucket.List(t.Context(), "store/", "") {
+		must(err)
+		if folder := filepath.Base(filepath.Dir(e.Key)); strings.HasSuffix(e.Key, ".arrow") && strings.Contains(folder, "-p") {
+			importers[folder] = true
+		}
+		if strings.HasPrefix(e.Key, "store/tables/") {
+			body, err := bucket.Get(t.Context(), e.Key, e.Bytes)
+			must(errors.Join(err, os.MkdirAll(filepath.Dir(filepath.Join(dir, e.Key)), 0o700)))
+			must(os.WriteFile(filepath.Join(dir, e.Key), body, 0o600))
+		}
+	}
+	if len(importers) < 4 {
+		t.Errorf("the rows come from %d splits", len(importers))
+	}
+	const sums = "select count(*), sum(hash(id::bigint, n::bigint, note)) from "
+	r := &replica{T: t}
+	r.startDuckDB()
+	got := r.askDuckDB(duckRequest{SQL: fmt.Sprintf(sums+"delta_scan('%s/store/tables/orders')", dir)})
+	want := r.askDuckDB(duckRequest{SQL: fmt.Sprintf(sums+`(from (
+		select 'I' as op, * from read_csv('%s/LOAD*.csv', header = false, names = ['id', 'n', 'note'])
+		union all from read_csv('%[1]s/2026*.csv', header = false, names = ['op', 'id', 'n', 'note'])
+		) qualify row_number() over (partition by id order by n desc) = 1) where op <> 'D'`, dir)})
+	t.Log("the count and the checksum of the table:", got)
+	if len(got) != 1 || !slices.Equal(got, want) {
+		t.Errorf("the files have %q", want)
+	}
 }

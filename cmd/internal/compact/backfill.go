@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
@@ -49,8 +50,10 @@ func syncerOfPlan(ctx context.Context, s *program.Session, format TableFormat) (
 type backfillAnswer struct {
 	Topic string `json:"topic"`
 	State string `json:"state"` // planned, or nothing_to_do
-	*backfill.Plan
+	*backfill.Planned
 	Rounds [][]int `json:"rounds"` // the numbers of the tasks that can run at the same time
+
+	Dollars float64 `json:"dollars,omitempty"` // for the requests of the estimate
 }
 
 // planBackfill saves a plan for the backlog of a topic's source.
@@ -66,7 +69,8 @@ func (y *syncer) planBackfill(ctx context.Context, topic string, tasks int) (bac
 	}
 	for _, r := range report.Results {
 		if r.Backfill != nil {
-			return backfillAnswer{topic, "planned", r.Backfill, r.Backfill.Rounds()}, nil
+			dollars := requestPrice(r.Backfill.Estimate.Gets, r.Backfill.Estimate.Puts)
+			return backfillAnswer{topic, "planned", r.Backfill, r.Backfill.Rounds(), dollars}, nil
 		}
 		if r.State == pipeline.Behind {
 			return backfillAnswer{}, fmt.Errorf("topic %q: the plan is not complete: %w", topic, context.DeadlineExceeded)
@@ -85,7 +89,7 @@ func (y *syncer) backfillEnv(ctx context.Context) pipeline.Env {
 func (a backfillAnswer) list(out *output.Writer) error {
 	l := output.NewList(out)
 	l.Add("topic", a.Topic)
-	if a.Plan == nil {
+	if a.Planned == nil {
 		l.Add("to do", "nothing; the topic has all of its source")
 		return l.Close()
 	}
@@ -94,6 +98,11 @@ func (a backfillAnswer) list(out *output.Writer) error {
 	for i, name := range []string{"import", "hash", "resolve", "write"} {
 		l.Add(name+" tasks", fmt.Sprintf("%d to %d", a.Rounds[i][0], a.Rounds[i][a.Tasks-1]))
 	}
+	e := a.Estimate
+	l.Add("rows, about", humanize.Comma(e.Rows))
+	l.Add("requests, about", fmt.Sprintf("%s (%s to read, %s to write)", humanize.Comma(e.Gets+e.Puts), humanize.Comma(e.Gets), humanize.Comma(e.Puts)))
+	l.Add("dollars, about", fmt.Sprintf("%.4f (%s)", a.Dollars, priceName))
+	l.Add("disk of a task", size(e.DiskBytes))
 	l.Add("plan", a.ID)
 	return l.Close()
 }

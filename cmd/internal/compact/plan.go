@@ -46,7 +46,8 @@ snapshot of a Postgres table. The rounds are import, hash, resolve and write. On
     seq $first $((first + 7)) | xargs -P 8 -n 1 compact task $PLAN || break
   done
   compact commit $PLAN
-Give the plan the --max-memory that each task has. docs/large-tables.md has the details.`,
+Give the plan the --max-memory that each task has. It prints the expected requests and their price.
+docs/large-tables.md has the details.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			if s.Flags.Bool("backfill") {
 				return runBackfillPlan(ctx, s, format)
@@ -82,9 +83,6 @@ Give the plan the --max-memory that each task has. docs/large-tables.md has the 
 }
 
 func runBackfillPlan(ctx context.Context, s *program.Session, format TableFormat) error {
-	if s.Flags.Bool("price") {
-		return program.Usagef("--price is for compactions: the cost of a backfill is not known before its import")
-	}
 	y, err := syncerOfPlan(ctx, s, format)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package compact
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
@@ -56,6 +57,12 @@ func (e *errPlanned) Unwrap() error { return e.error }
 
 // isPlanned reports whether e is about a plan.
 func (e *event) isPlanned() bool { return e.Plan != nil || e.Task != nil || e.Commit != nil }
+
+// isOfPlan is isPlanned for the body of a request.
+func isOfPlan(body []byte) bool {
+	var e event
+	return json.Unmarshal(body, &e) == nil && e.isPlanned()
+}
 
 // planned answers an event about a plan.
 func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any, error) {
@@ -114,7 +121,7 @@ func noEvents(topic string) events {
 
 func eventsOfBackfill(p backfillAnswer) events {
 	all := noEvents(p.Topic)
-	if p.Plan == nil {
+	if p.Planned == nil {
 		return all
 	}
 	all.State, all.Commit = "planned", &event{Commit: &commitEvent{p.ID}}

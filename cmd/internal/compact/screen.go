@@ -58,6 +58,9 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	}
 	if st.Backfill != nil {
 		line("backfill", "%s", backfillText(st.Backfill, now))
+		if st.Backfill.EndsEarly != "" {
+			line("ends early", "%s", st.Backfill.EndsEarly)
+		}
 	}
 	for _, note := range st.Notes {
 		line("note", "%s", note)

@@ -85,6 +85,9 @@ func (w *worker) do(ctx, lifetime context.Context, body []byte) ([]any, *program
 	return w.alone(ctx, func() ([]any, *program.Failures) {
 		maxDuration := w.maxDuration
 		if end, ends := ctx.Deadline(); ends {
+			if isOfPlan(body) { // such a step keeps little of its work if it stops, so each retry would stop again
+				maxDuration = manifest.Forever
+			}
 			maxDuration = min(maxDuration, manifest.Duration(time.Until(end)))
 		}
 		ctx, until, stop := jobs.Deadline(context.WithoutCancel(ctx), lifetime, maxDuration)

@@ -21,7 +21,7 @@ import (
 // The properties of a reject come after those of its message.
 const (
 	rejectTopic  = "reject.topic" // that did not get it
-	rejectPlace  = "reject.place" // in the input, as in "line 3"
+	RejectPlace  = "reject.place" // in the input, as in "line 3"
 	rejectReason = "reject.reason"
 	rejectTxn    = "reject.txn" // its transaction, which may have been aborted
 )
@@ -115,7 +115,7 @@ func rejected(rec *Record, bad *record.Error, topic string) (list []segments.Mes
 			m.Properties = append(m.Properties, segments.Property{Key: name, Value: []byte(value)})
 		}
 		add(rejectTopic, topic)
-		add(rejectPlace, bad.Place)
+		add(RejectPlace, bad.Place)
 		add(rejectReason, bad.Err.Error())
 		if from.Txn.Valid {
 			add(rejectTxn, from.Txn.V.String())

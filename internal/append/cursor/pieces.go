@@ -1,16 +1,50 @@
 package cursor
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// A backfill reads a large file in pieces, each as a file of its own that begins with the same header. A task cannot know how many lines
+// A backfill reads a large file in pieces, each as a file of its own that begins with the same head. A task cannot know how many lines
 // come before its piece. So the checksum of such a file is the total of the checksums of its pieces, and it says where these begin.
 // Any later import computes the same total from the whole file.
+
+// Piece says how a part of a text file is read.
+type Piece struct {
+	// HeadLines is how many lines of the input repeat the beginning of the file. The decoder takes the same decisions from them as for the
+	// whole file, and their records are then left out.
+	HeadLines int64
+
+	// HasNext says that the file goes on, so a bad last record may be the first half of a good one.
+	HasNext bool
+}
+
+// ErrEndsInRecord says that a Piece with HasNext has ended with a bad record.
+var ErrEndsInRecord = fmt.Errorf("%w: the last record is not complete", format.ErrBadInput)
+
+func (s *Stream) nextOfPiece(rec *appender.Record) error {
+	piece := s.settings.Piece
+	for {
+		err := s.decoder.Next(rec)
+		isBad := errors.Is(err, format.ErrBadRecord)
+		switch {
+		case err == io.EOF && piece.HasNext && s.endsBadly:
+			return ErrEndsInRecord
+		case err != nil && !isBad:
+			return err
+		case rec.Line == 0 || rec.Line > piece.HeadLines:
+			s.endsBadly = isBad
+			return err
+		}
+	}
+}
 
 // pieces describes how a file was divided. The zero value is one piece.
 type pieces struct {
@@ -49,7 +83,7 @@ func (s *summer) withLine(before uint64, line int64, digest uint64) uint64 {
 }
 
 // JoinPieces returns the cursor that has counted the lines of another one, and then those of the next piece of its file. That piece has
-// had so many lines of header, and its first row follows the last counted one directly. JoinPieces reports false if the two do not fit.
+// had so many lines of head, and its first row follows the last counted one directly. JoinPieces reports false if the two do not fit.
 func JoinPieces(counted, next manifest.Source, headLines int64) (manifest.Source, bool) {
 	sum, more := checksumOf(&counted), checksumOf(&next)
 	if sum == nil || more == nil || sum.kind != more.kind || sum.Unended != nil || more.Unended != nil || len(more.After) > 0 {

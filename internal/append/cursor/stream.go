@@ -41,6 +41,8 @@ type Settings struct {
 	// ResyncOf is that of ingest.Settings. It may be nil.
 	ResyncOf *manifest.Manifest
 
+	Piece Piece // zero unless the input is a part of a file
+
 	// Search lets the inputs of a set share one pass over the topic's rows. It may be nil.
 	Search *Search
 }
@@ -63,6 +65,7 @@ type Stream struct {
 	lines     *lines // nil if they are not counted
 	positions *positions
 	hasIDs    segments.Null[bool] // whether the records have positions: all, or none
+	endsBadly bool                // the last record so far is bad; it is kept only for a Piece
 }
 
 // NewStream returns the Reader of an input. open is called for the first record, with the version that the run begins at.
@@ -146,6 +149,7 @@ func (s *Stream) PeekBatch() (offer appender.Offer) {
 // TakeBatch implements appender.BatchReader.
 func (s *Stream) TakeBatch(b *record.ColumnBatch) {
 	s.decoder.TakeBatch()
+	s.endsBadly = false
 	if s.lines != nil {
 		s.lines.admitBatch(b)
 	}
@@ -160,6 +164,9 @@ func (s *Stream) decode(rec *appender.Record) error {
 			return &openError{err}
 		}
 		s.decoder = decoder
+	}
+	if s.settings.Piece != (Piece{}) {
+		return s.nextOfPiece(rec)
 	}
 	return s.decoder.Next(rec)
 }

@@ -44,6 +44,8 @@ type Findings struct {
 
 	storedValues iter.Seq2[[]byte, error]
 
+	guessedEncoding string // see SetGuessedEncoding
+
 	decimals       Decimals
 	reportedDoubts int      // of decimals.Doubtful
 	typedColumns   []string // see SetTypedColumns
@@ -193,4 +195,18 @@ func EarlierColumns(f *Findings) [][]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.earlierColumns
+}
+
+// SetGuessedEncoding notes which encoding was guessed for the last input that needed a guess. Topics do not remember it.
+func SetGuessedEncoding(f *Findings, encoding string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.guessedEncoding = encoding
+}
+
+// GuessedEncoding returns what SetGuessedEncoding has set.
+func GuessedEncoding(f *Findings) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.guessedEncoding
 }

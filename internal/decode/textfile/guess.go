@@ -18,11 +18,17 @@ import (
 // at the first other byte. That can be anywhere in a large file.
 type guesser struct {
 	in      *bufio.Reader
-	warn    func(string)
+	guessed func(encoding string)
 	decided io.Reader
 
 	usual transform.Transformer // in place of Windows-1252; can be nil
 }
+
+// The encodings that are guessed.
+const (
+	UTF8    = "utf-8"
+	Western = "windows-1252"
+)
 
 // sampleBytes is how much text the decision rests on.
 const sampleBytes = 4096
@@ -45,14 +51,15 @@ func (g *guesser) Read(p []byte) (int, error) {
 		return g.readUsual(p)
 	}
 	g.decided = g.in
+	guess := UTF8
 	text, err := g.in.Peek(utf8.UTFMax)
 	if _, n := utf8.DecodeRune(text); n == 1 && (err == nil || err == io.EOF) {
 		if text, err = g.in.Peek(min(sampleBytes, g.in.Size())); isWestern(text) {
-			g.decided = transform.NewReader(g.in, western{})
-			if g.warn != nil {
-				g.warn("the text is not UTF-8, and is read as Windows-1252; if its letters come out wrong, name its encoding, as in `--encoding windows-1250`")
-			}
+			g.decided, guess = transform.NewReader(g.in, western{}), Western
 		}
+	}
+	if g.guessed != nil {
+		g.guessed(guess)
 	}
 	if err != nil && err != io.EOF {
 		return 0, err

@@ -23,14 +23,14 @@ import (
 
 // Decode returns the text of in as UTF-8, without a byte order mark. That mark decides the encoding, or else
 // name. Without both it is UTF-16 if the first bytes look so, Windows-1252 if the first bytes beyond ASCII look so, and
-// otherwise UTF-8. warn, which may be nil, is told of Windows-1252, since other code pages look the same.
-func Decode(in *bufio.Reader, name string, warn func(string)) (io.Reader, error) {
+// otherwise UTF-8. guessed, which may be nil, is told which of these two it is, once a byte beyond ASCII has been read.
+func Decode(in *bufio.Reader, name string, guessed func(encoding string)) (io.Reader, error) {
 	found, markBytes := Detect(in)
 	if _, _ = in.Discard(markBytes); markBytes > 0 || name == "" {
 		name = found
 	}
 	if name == "" {
-		return &guesser{in: in, warn: warn}, nil
+		return &guesser{in: in, guessed: guessed}, nil
 	}
 	t, err := decoderOf(name)
 	if t == nil {
@@ -41,7 +41,7 @@ func Decode(in *bufio.Reader, name string, warn func(string)) (io.Reader, error)
 
 // DecodeUsual is Decode for an encoding that was named for other files. UTF-16 is still recognized, and reading
 // a text that is valid UTF-8 beyond ASCII fails with ErrMayBeUTF8.
-func DecodeUsual(in *bufio.Reader, name string, warn func(string)) (io.Reader, error) {
+func DecodeUsual(in *bufio.Reader, name string, guessed func(encoding string)) (io.Reader, error) {
 	const ascii = "a,\n~{\x1b$B" // with the escapes of HZ and ISO 2022
 	if found, _ := Detect(in); found != "" {
 		name = found
@@ -50,7 +50,7 @@ func DecodeUsual(in *bufio.Reader, name string, warn func(string)) (io.Reader, e
 			return &guesser{in: in, usual: t}, nil
 		}
 	}
-	return Decode(in, name, warn)
+	return Decode(in, name, guessed)
 }
 
 // Check returns an error if there is no encoding of this name.

@@ -13,11 +13,11 @@
 // works on it too, so an overlapping cycle wastes little, and an abandoned plan is completed. If anything else appends to the
 // topic or erases keys, the plan is void, and a collection deletes its objects.
 //
-// If a split turns out to need the records before it, or its source has changed, the backfill is cut there. It commits the splits
-// before that one, and the next import goes on from their cursors.
+// If a split turns out to need the records before it, or its source has changed, the backfill is cut there. The tasks skip the later
+// splits. The commit adds the splits before the cut, and the next import goes on from their cursors.
 //
-// backfill.go makes and opens plans, split.go is the import round, part.go joins its results, tasks.go has the other
-// rounds and the commit, and progress.go tells how far they are.
+// backfill.go makes and opens plans, estimate.go says what one will cost, split.go is the import round, join.go and part.go join its
+// results, tasks.go has the other rounds, commit.go the commit, and progress.go tells how far they are.
 package backfill
 
 import (
@@ -27,6 +27,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -43,7 +45,7 @@ type Env struct {
 
 	Commands commandline.Sync // that a new plan is made with
 
-	// Match opens the source with a name. Only the import round calls it.
+	// Match opens the source with a name. It is not called after the commit, and seldom after the import round.
 	Match  func(ctx context.Context, name string) (*source.Match, error)
 	Inputs source.Env
 
@@ -75,6 +77,9 @@ type Plan struct {
 	Tasks  int            `json:"tasks_per_round"`
 	Splits int            `json:"splits"`
 	Bytes  int64          `json:"bytes"` // of the splits in their source
+
+	// Importers is how many import tasks have splits, if their source cannot serve all of them at once. Otherwise it is 0.
+	Importers int `json:"importers,omitempty"`
 }
 
 // Rounds returns the numbers of all tasks. Those of a round can run at the same time, once the round before has ended.
@@ -101,67 +106,93 @@ type saved struct {
 	Seed manifest.Reading `json:"seed"`
 }
 
-// splitList is the checkpoint with the splits. Only the import round reads it.
-type splitList struct {
-	Splits []source.Split `json:"splits"`
-}
-
-const splitsName = "splits"
+// layout is a part of the basis, so that a plan is void for a release whose checkpoints have other contents.
+const layout = 2
 
 // basisOf is a digest of all that the import of a split depends on, apart from the topic's messages.
 func basisOf(ctx context.Context, m *manifest.Manifest) (string, error) {
 	reading, readingErr := m.Reading(ctx)
 	binding, bindingErr := m.Binding(ctx)
-	text, err := json.Marshal([]any{m.Settings.AsStored(), reading, binding, m.Postgres})
+	text, err := json.Marshal([]any{layout, m.Settings.AsStored(), reading, binding, m.Postgres})
 	return fmt.Sprintf("%.16x", sha256.Sum256(text)), errors.Join(readingErr, bindingErr, err)
+}
+
+// Planned is a new plan.
+type Planned struct {
+	Plan
+	Estimate Estimate `json:"estimate"`
 }
 
 // New plans a backfill of what the topic lacks of a match, with so many tasks in each round, or with 0 one for each split. The plan
 // replaces any earlier one. It is zero if the topic lacks nothing.
-func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, tasks int) (Plan, error) {
-	backlog, to, err := match.OpenSplits(ctx, env.Inputs, t)
+func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, tasks int) (Planned, error) {
+	division, after, err := match.Divide(ctx, env.Inputs, t, tasks)
 	if errors.Is(err, source.ErrSplitChanged) {
-		return Plan{}, source.Usagef("%w", err).WithHint("`compact sync` must import it")
+		return Planned{}, source.Usagef("%w", err).WithHint("`compact sync` must import it")
 	}
-	if err != nil {
-		return Plan{}, err
-	}
-	splits, err := backlog.Divide(ctx, to, tasks)
-	if err != nil || len(splits) == 0 {
-		return Plan{}, err
+	if err != nil || len(division.Splits) == 0 {
+		return Planned{}, err
 	}
 	m, err := t.Latest(ctx)
 	if err != nil {
-		return Plan{}, err
+		return Planned{}, err
 	}
-	w := &Work{topic: t, env: env, base: m, match: match, backlog: backlog, splits: splits}
+	w := &Work{topic: t, env: env, base: m, match: match}
 	w.saved = saved{
-		Plan:   Plan{ID: t.NewJobID(m), Tasks: cmp.Or(tasks, min(len(splits), MaxTasks)), Splits: len(splits)},
+		Plan:   newPlan(t.NewJobID(m), &division, tasks),
 		Source: match.Name, Entry: env.Entry, Memory: env.Job.Policy.Memory,
 		Program: env.Commands.Program, File: env.Commands.File,
 	}
-	for _, s := range splits {
-		w.Plan.Bytes += s.Bytes
-	}
 	w.Basis, err = basisOf(ctx, m)
 	if err != nil {
-		return Plan{}, err
+		return Planned{}, err
 	}
-	w.Seed, err = w.sample(ctx)
+	inputs := place(division.Splits, after)
+	sample, err := w.sample(ctx, inputs[0])
 	if err != nil {
-		return Plan{}, err
+		return Planned{}, err
 	}
+	w.Seed = sample.Reading
 	if env.Prepare != nil {
 		if err := env.Prepare(ctx, m, 0, nil); err != nil {
-			return Plan{}, err
+			return Planned{}, err
 		}
 	}
-	return w.Plan, w.save(ctx, to.Latest.Last)
+	if err := w.save(ctx, inputs, after); err != nil {
+		return Planned{}, err
+	}
+	if n := w.Plan.Importers; n > 0 {
+		env.Inputs.Log.Warn("the database has too few free connections for all import tasks, so the others have nothing to do",
+			"topic", t.Name(), "tasks_that_import", n)
+	}
+	return Planned{w.Plan, w.estimate(&division, sample.Segments)}, nil
 }
 
+func newPlan(id manifest.JobID, d *source.Division, tasks int) Plan {
+	p := Plan{ID: id, Tasks: cmp.Or(tasks, min(len(d.Splits), MaxTasks)), Splits: len(d.Splits)}
+	for _, s := range d.Splits {
+		p.Bytes += s.Bytes
+	}
+	if 0 < d.MaxTasks && d.MaxTasks < p.Tasks {
+		p.Importers = d.MaxTasks
+	}
+	return p
+}
+
+// smallRequests is how many checkpoints are read or saved at a time.
+const smallRequests = 16
+
 // save stores a new plan for a topic that had a last entry when its source was divided.
-func (w *Work) save(ctx context.Context, after segments.Position) error {
-	if _, err := w.topic.SaveCheckpoint(ctx, w.Plan.ID, splitsName, splitList{w.splits}); err != nil {
+func (w *Work) save(ctx context.Context, inputs []input, after segments.Position) error {
+	saves, saving := errgroup.WithContext(ctx)
+	saves.SetLimit(smallRequests)
+	for i := range inputs {
+		saves.Go(func() error {
+			_, err := w.topic.SaveCheckpoint(saving, w.Plan.ID, inputName(i), inputs[i])
+			return err
+		})
+	}
+	if err := saves.Wait(); err != nil {
 		return err
 	}
 	if _, err := w.topic.SavePlan(ctx, w.Plan.ID, w.saved); err != nil {
@@ -181,10 +212,16 @@ type Work struct {
 	done map[string]bool    // names of checkpoints that are known to exist
 
 	// These are set when they are first needed.
-	match   *source.Match
-	backlog source.Splits
-	splits  []source.Split
-	joined  *joined
+	match  *source.Match
+	joined *joined
+}
+
+// openSource sets w.match.
+func (w *Work) openSource(ctx context.Context) (err error) {
+	if w.match == nil {
+		w.match, err = w.env.Match(ctx, w.Source)
+	}
+	return err
 }
 
 // IsBackfill reports whether a job of a topic is or was the plan of a backfill.
@@ -236,7 +273,7 @@ func Open(ctx context.Context, t *manifest.Topic, id manifest.JobID, env Env) (*
 	case w.Entry != env.Entry:
 		return nil, errVoid("the options of its source have changed")
 	case w.Basis != basis:
-		return nil, errVoid("the settings or the cursor of the topic have changed")
+		return nil, errVoid("the settings or the cursor of the topic have changed, or another release has made the plan")
 	}
 	return w, w.listDone(ctx)
 }

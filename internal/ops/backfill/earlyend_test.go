@@ -3,6 +3,8 @@ package backfill_test
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -34,10 +36,6 @@ func TestABackfillEndsBeforeASplitThatNeedsTheEarlierOnes(t *testing.T) {
 			files(event("c", 1, 1, "A"), event("u", 2, 1, "__debezium_unavailable_value"), event("c", 3, 2, "B")),
 		},
 		"a changed file": {source.Options{Format: byID}, changed},
-		"too many rejects in all": {
-			source.Options{Format: byID, Rejects: "rejects", MaxRejects: 1},
-			files(`{"id":1} {"no":1}`, `{"id":2} {"no":2}`, `{"id":3}`),
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, c.parts)
@@ -66,9 +64,9 @@ func TestSplitsAreJoinedOnlyIfTheyHaveReadTimesInTheSameUnit(t *testing.T) {
 	}
 }
 
-func TestRejectsWithinTheLimitAreCountedAndEndNothing(t *testing.T) {
+func TestRejectsWithinTheLimitOfEachFileAreCountedAndEndNothing(t *testing.T) {
 	f := newFixture(t, files(`{"id":1} {"no":1}`, `{"id":2} {"no":2}`))
-	f.match.Options.Rejects, f.match.Options.MaxRejects = "rejects", 2
+	f.match.Options.Rejects, f.match.Options.MaxRejects = "rejects", 1
 	f.newPlan(2)
 	if got, want := f.complete(), (backfill.Result{Messages: 2, Rejected: 2}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -82,4 +80,32 @@ func TestASourceWhoseFirstSplitNeedsEarlierRecordsCannotBeBackfilled(t *testing.
 	if _, ok := errors.AsType[*source.UsageError](err); !ok {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestThePiecesOfAFileShareItsLimitOfRejects(t *testing.T) {
+	parts := files(`{"no":1} {"id":1}`, `{"no":2} {"id":2}`)
+	parts[1].name = parts[0].name
+	f := newFixture(t, parts)
+	f.match.Options.Rejects, f.match.Options.MaxRejects = "rejects", 1
+	f.newPlan(2)
+	if r := f.complete(); r.Messages != 1 || r.Rejected != 1 || r.Cut == "" {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestTasksSkipTheSplitsBehindACutAndTheProgressNamesIt(t *testing.T) {
+	f := newFixture(t, files(`{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`, `{"id":5}`))
+	f.source.parts[1].err = source.ErrSplitChanged
+	f.newPlan(2)
+	f.do(1, 0)
+	p, err := backfill.ProgressOf(t.Context(), f.Topic.Topic, f.Head())
+	f.Must(err)
+	if !slices.Equal(f.source.imports, []int{1, 0}) || !strings.HasPrefix(p.EndsEarly, "split 2 of 5") {
+		t.Errorf("the splits %v were imported, and the progress is %+v", f.source.imports, p)
+	}
+	if r := f.complete(); r.Messages != 1 {
+		t.Errorf("got %+v", r)
+	}
+	f.sync()
+	f.wantSameAsImport()
 }

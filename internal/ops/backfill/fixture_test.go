@@ -3,6 +3,7 @@ package backfill_test
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,9 +35,10 @@ type part struct {
 type fakeSource struct {
 	source.Source // only Import is called
 
-	parts   []part
-	skipped int   // parts that the topic had before the plan
-	imports []int // the parts that tasks have imported, in order
+	parts    []part
+	maxTasks int
+	skipped  int   // parts that the topic had before the plan
+	imports  []int // the parts that tasks have imported, in order
 }
 
 // Import is the ordinary import, which reads whole files.
@@ -67,33 +69,28 @@ func importText(ctx context.Context, to *source.Import, name, text string) error
 	return err
 }
 
-func (s *fakeSource) OpenSplits(context.Context, *source.Import) (source.Splits, error) {
-	return fakeSplits{s}, nil
-}
-
-type fakeSplits struct{ *fakeSource }
-
-func (s fakeSplits) Divide(context.Context, *source.Import, int) (splits []source.Split, _ error) {
+func (s *fakeSource) Divide(context.Context, *source.Import, int) (d source.Division, _ error) {
 	for i := s.skipped; i < len(s.parts); i++ {
-		split := source.Split{Bytes: int64(len(s.parts[i].text)), Ledgers: 1, What: fmt.Append(nil, i)}
+		split := source.Split{Bytes: int64(len(s.parts[i].text)), Ledgers: 1, What: fmt.Append(nil, i), BeginsInput: true}
 		if i > 0 && s.parts[i-1].name == s.parts[i].name {
-			split.Continues = s.parts[i].name
+			split.Continues, split.BeginsInput = s.parts[i].name, false
 		}
-		splits = append(splits, split)
+		d.Splits = append(d.Splits, split)
 	}
-	return splits, nil
+	d.MaxTasks = s.maxTasks
+	return d, nil
 }
 
-func (s fakeSplits) Import(ctx context.Context, to *source.Import, split source.Split) error {
+func (s *fakeSource) ImportSplit(ctx context.Context, to *source.Import, split source.Split) (jsontext.Value, error) {
 	var i int
 	if err := json.Unmarshal(split.What, &i); err != nil {
-		return err
+		return nil, err
 	}
 	s.imports = append(s.imports, i)
 	if err := s.parts[i].err; err != nil {
-		return err
+		return nil, err
 	}
-	return importText(ctx, to, s.parts[i].name, s.parts[i].text)
+	return nil, importText(ctx, to, s.parts[i].name, s.parts[i].text)
 }
 
 // files returns a file for each text. A text has its lines with spaces between them.
@@ -138,9 +135,9 @@ func newFixture(tb testtopic.TB, parts []part, settings ...string) *fixture {
 
 func (f *fixture) newPlan(tasks int) {
 	f.Helper()
-	var err error
-	f.plan, err = backfill.New(context.Background(), f.Through(f.Store), f.env, f.match, tasks)
+	planned, err := backfill.New(context.Background(), f.Through(f.Store), f.env, f.match, tasks)
 	f.Must(err)
+	f.plan = planned.Plan
 	f.source.imports = nil // a plan samples the first split
 }
 

@@ -3,13 +3,11 @@ package backfill
 import (
 	"cmp"
 	"encoding/json/jsontext"
-	jsonv2 "encoding/json/v2"
 	"fmt"
 	"reflect"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
-	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -21,8 +19,9 @@ type part struct {
 	// Cut says why the split adds nothing, or why the joined splits are not all.
 	Cut string `json:"cut,omitempty"`
 
-	Continues string `json:"continues,omitempty"` // see source.Split
-	HeadLines int64  `json:"head_lines,omitempty"`
+	BeginsInput bool   `json:"begins_input,omitempty"` // see source.Split
+	Continues   string `json:"continues,omitempty"`
+	HeadLines   int64  `json:"head_lines,omitempty"`
 
 	Segments   []manifest.Segment      `json:"segments,omitempty"`
 	Ledgers    []segments.Ledger       `json:"ledgers,omitempty"`
@@ -31,6 +30,7 @@ type part struct {
 	Reading    manifest.Reading        `json:"reading"`
 	Types      declared.Type           `json:"types,omitzero"`
 	Doubts     []manifest.Doubt        `json:"doubts,omitempty"`
+	Settled    []manifest.DoubtKind    `json:"settled,omitempty"` // before Doubts are raised
 	LatentGaps manifest.LatentGaps     `json:"latent_gaps,omitempty"`
 	Snapshots  []manifest.SnapshotStep `json:"snapshots,omitempty"`
 
@@ -41,9 +41,21 @@ type part struct {
 	Messages int64 `json:"messages"`
 	Rejected int64 `json:"rejected,omitempty"`
 
-	MaxRejects int64 `json:"max_rejects,omitempty"` // of the source's options; for all splits together
+	MaxRejects int64 `json:"max_rejects,omitempty"` // of the source's options; for each input
+
+	// Only the commit needs these checkpoints.
+	CursorLists []string      `json:"cursor_lists,omitempty"` // with more Sources
+	HeldRejects []heldRejects `json:"held_rejects,omitempty"`
+
+	Notes jsontext.Value `json:"notes,omitempty"` // of one split; see source.Joiner
 
 	sourceAt map[string]int // the indexes of Sources, by name; nil until it is needed
+}
+
+// heldRejects names a checkpoint of package heldrejects.
+type heldRejects struct {
+	Name  string `json:"name"`
+	Shift int64  `json:"shift,omitempty"` // from the lines of its piece to those of the file
 }
 
 // addEdit adds the next commit of a split.
@@ -51,7 +63,7 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e, isAppend := edit.(manifest.Append)
 	next := part{
 		Segments: e.Segments, Ledgers: e.Ledgers, Postgres: e.Postgres, Types: e.Types, Doubts: e.Doubts, LatentGaps: e.LatentGaps,
-		Snapshots: e.Snapshots, HasEventNanos: e.HasEventNanos, HasColumnChecksums: e.HasColumnChecksums,
+		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, HasEventNanos: e.HasEventNanos, HasColumnChecksums: e.HasColumnChecksums,
 	}
 	p.Doubts = slices.DeleteFunc(p.Doubts, func(d manifest.Doubt) bool { return slices.Contains(e.Settles.Kinds, d.Kind) })
 	p.Reading = withReading(p.Reading, e.Reading)
@@ -100,6 +112,7 @@ func (p *part) add(next *part) {
 			p.Doubts = append(p.Doubts, d)
 		}
 	}
+	p.Settled = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Settled, next.Settled))))
 	for use, reason := range next.LatentGaps {
 		p.LatentGaps = p.LatentGaps.With(reason, use)
 	}
@@ -107,6 +120,8 @@ func (p *part) add(next *part) {
 	p.HasEventNanos = p.HasEventNanos || next.HasEventNanos
 	p.HasColumnChecksums = p.HasColumnChecksums || next.HasColumnChecksums
 	p.HasTimedRows = p.HasTimedRows || next.HasTimedRows
+	p.CursorLists = append(p.CursorLists, next.CursorLists...)
+	p.HeldRejects = append(p.HeldRejects, next.HeldRejects...)
 	p.Messages += next.Messages
 	p.Rejected += next.Rejected
 }
@@ -135,61 +150,6 @@ func (p *part) putSource(s manifest.Source) {
 	}
 }
 
-// join adds the next split to those that begin after an entry. Each of them has begun with the seed. If the split contradicts them,
-// join changes nothing, and returns the reason.
-func (p *part) join(next *part, after segments.Position, seed manifest.Reading) (cut string) {
-	if next.Cut != "" {
-		return next.Cut
-	}
-	if slices.ContainsFunc(p.Doubts, func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLostUpdate }) {
-		return "it may have the deletes of documents whose updates an earlier split has lost"
-	}
-	if most := cmp.Or(next.MaxRejects, appender.DefaultMaxRejects); p.Rejected+next.Rejected > most {
-		return fmt.Sprintf("with it, more than %d records would be rejected", most)
-	}
-	reading := next.Reading
-	var ok bool
-	reading.Text, ok = mergeJSON(seed.Text, p.Reading.Text, next.Reading.Text)
-	if !ok {
-		return "its files have another format, or spell keys or times in another way, than the earlier ones"
-	}
-	if next.Continues != "" && !p.joinPiece(next) {
-		return "its lines do not continue those of the split before it"
-	}
-	for _, s := range next.Sources {
-		if s.Name == next.Continues {
-			continue
-		}
-		known := p.findSource(s.Name)
-		isCounter := known != nil && known.Origin == "" && s.Origin == ""
-		if known != nil && !isCounter && !reflect.DeepEqual(*known, s) {
-			return "it and an earlier split have both changed what the topic knows of the source"
-		}
-	}
-	if len(next.Segments) > 0 {
-		gap := segments.Range{After: p.last(after), Through: next.Segments[0].Range.After}
-		if !gap.IsEmpty() {
-			p.Segments = append(p.Segments, manifest.Segment{Range: gap})
-		}
-	}
-	for _, s := range next.Sources {
-		p.putSource(s)
-	}
-	p.Reading = eitherReading(p.Reading, reading)
-	p.add(next)
-	return ""
-}
-
-// joinPiece makes the cursor of the next piece of a file count the earlier pieces too, and reports whether that is possible.
-func (p *part) joinPiece(next *part) (ok bool) {
-	counted, piece := p.findSource(next.Continues), next.findSource(next.Continues)
-	if counted == nil || piece == nil {
-		return false
-	}
-	*piece, ok = cursor.JoinPieces(*counted, *piece, next.HeadLines)
-	return ok
-}
-
 // last returns the last entry of a topic that had one before the part.
 func (p *part) last(before segments.Position) segments.Position {
 	if n := len(p.Segments); n > 0 {
@@ -198,13 +158,16 @@ func (p *part) last(before segments.Position) segments.Position {
 	return before
 }
 
-// edit returns the commit of a plan whose joined splits are p.
+// edit returns the commit of a plan whose joined splits are p. It lacks the sources in CursorLists.
 func (p *part) edit(base *manifest.Manifest) manifest.Append {
 	e := manifest.Append{
 		After: base.Backfill.After, CommitsBackfill: base.Backfill.Plan,
 		Segments: p.Segments, Ledgers: p.Ledgers, Sources: p.Sources, Postgres: p.Postgres.Clone(), Reading: p.Reading, Types: p.Types,
 		Doubts: slices.Clone(p.Doubts), LatentGaps: p.LatentGaps, Snapshots: p.Snapshots,
 		HasEventNanos: p.HasEventNanos, HasColumnChecksums: p.HasColumnChecksums,
+	}
+	if len(p.Settled) > 0 {
+		e.Settles = manifest.Settle{Kinds: p.Settled, Through: base.Backfill.PlannedIn}
 	}
 	if e.Postgres != nil {
 		e.Postgres.Turn = base.Postgres.Turn + 1
@@ -233,35 +196,4 @@ func eitherReading(earlier, merged manifest.Reading) manifest.Reading {
 		}
 	}
 	return both
-}
-
-// mergeJSON returns a JSON text with the changes that two others have made to a base. It reports false if both have changed the same
-// value differently. An empty text is a value that is absent.
-func mergeJSON(base, a, b string) (merged string, ok bool) {
-	switch {
-	case a == b, b == base:
-		return a, true
-	case a == base:
-		return b, true
-	}
-	var objects [3]map[string]jsontext.Value
-	for i, text := range []string{base, a, b} {
-		if text != "" && jsonv2.Unmarshal([]byte(text), &objects[i], jsontext.AllowInvalidUTF8(true)) != nil {
-			return "", false
-		}
-	}
-	members := make(map[string]jsontext.Value)
-	for _, object := range objects[1:] {
-		for name := range object {
-			value, ok := mergeJSON(string(objects[0][name]), string(objects[1][name]), string(objects[2][name]))
-			if !ok {
-				return "", false
-			}
-			if value != "" {
-				members[name] = jsontext.Value(value)
-			}
-		}
-	}
-	text, err := jsonv2.Marshal(members, jsonv2.Deterministic(true), jsontext.AllowInvalidUTF8(true))
-	return string(text), err == nil
 }

@@ -20,6 +20,9 @@ type Progress struct {
 	TasksDone int   `json:"tasks_done"`
 	TasksLeft []int `json:"tasks_left,omitempty"` // their numbers, in order
 
+	// EndsEarly says at which split, and why, the backfill leaves the rest of its source to one machine. It is "" if no task has found that.
+	EndsEarly string `json:"ends_early,omitempty"`
+
 	// UpdatedAt is when a task has last saved a result, or else when the plan was made, by the store's clock.
 	UpdatedAt time.Time `json:"updated_at"`
 
@@ -54,6 +57,13 @@ func ProgressOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (*
 		if done[splitName(i)] {
 			p.SplitsDone++
 		}
+	}
+	if done[cutName] {
+		var c cut
+		if _, err := t.LoadCheckpoint(ctx, id, cutName, &c); err != nil {
+			return nil, err
+		}
+		p.EndsEarly = c.text(p.Plan)
 	}
 	hasResolved := false // which needs no hash tasks
 	for round, tasks := range slices.Backward(s.Plan.Rounds()) {

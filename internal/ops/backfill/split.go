@@ -1,21 +1,20 @@
 package backfill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/heldrejects"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore"
-	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -28,42 +27,56 @@ import (
 // While a split is imported, a placeholder segment stands for all splits before it. An import that tries to read the placeholder needs
 // those records, and cuts the backfill. In the commit, a segment without rows covers each gap.
 
-func splitName(i int) string { return "split-" + strconv.Itoa(i) }
-
-// startOf returns the position after which split i begins.
-func (w *Work) startOf(i int) segments.Position {
-	start := w.base.Backfill.After
-	if i == 0 {
-		return start
-	}
-	ledger := start.Ledger
-	for _, s := range w.splits[:i] {
-		ledger += s.Ledgers + 1
-	}
-	return segments.At(ledger, 0)
+// input is the checkpoint with one split, so that a task reads only its own.
+type input struct {
+	source.Split
+	After      segments.Position `json:"after"`       // its first position follows
+	NextLedger int64             `json:"next_ledger"` // the one between it and the next split
 }
 
-// openSource prepares w for the import of splits.
-func (w *Work) openSource(ctx context.Context) (err error) {
-	if w.backlog != nil {
-		return nil
+func inputName(i int) string { return "input-" + strconv.Itoa(i) }
+func splitName(i int) string { return "split-" + strconv.Itoa(i) }
+
+// place gives their positions to the splits that follow an entry.
+func place(splits []source.Split, after segments.Position) []input {
+	inputs := make([]input, len(splits))
+	for i, s := range splits {
+		inputs[i] = input{Split: s, After: after, NextLedger: after.Ledger + s.Ledgers + 1}
+		after = segments.At(inputs[i].NextLedger, 0)
 	}
-	var list splitList
-	if err := w.load(ctx, splitsName, &list); err != nil {
-		return err
-	}
-	w.splits = list.Splits
-	w.match, err = w.env.Match(ctx, w.Source)
-	if err != nil {
-		return err
-	}
-	w.backlog, _, err = w.match.OpenSplits(ctx, w.env.Inputs, w.topic.Stage(w.base, w.Plan.ID, w.topic.Objects()))
+	return inputs
+}
+
+// cut is the checkpoint that says that the backfill ends before a split, or even earlier.
+type cut struct {
+	Split  int    `json:"split"`
+	Reason string `json:"reason"`
+}
+
+const cutName = "cut"
+
+func (c cut) text(p Plan) string {
+	return fmt.Sprintf("split %d of %d: %s", c.Split+1, p.Splits, c.Reason)
+}
+
+// announce saves a cut for the other tasks, and warns of it.
+func (w *Work) announce(ctx context.Context, c cut) error {
+	w.env.Inputs.Log.Warn("the backfill ends early, and its commit imports the rest on one machine", "topic", w.topic.Name(), "reason", c.text(w.Plan))
+	_, err := w.store(ctx, cutName, c)
 	return err
+}
+
+// isBehindCut reports whether split i is known not to count.
+func (w *Work) isBehindCut(ctx context.Context, i int) (bool, error) {
+	var c cut
+	isFound, err := w.topic.LoadCheckpoint(ctx, w.Plan.ID, cutName, &c)
+	return isFound && c.Split < i, err
 }
 
 // importSplits is task i of the import round. It takes every nth split, so that the backlog is done from its front.
 func (w *Work) importSplits(ctx context.Context, task int) error {
-	for i := task; i < w.Plan.Splits; i += w.Plan.Tasks {
+	importers := cmp.Or(w.Plan.Importers, w.Plan.Tasks)
+	for i := task; i < w.Plan.Splits && task < importers; i += importers {
 		isDone := w.done[splitName(i)]
 		if !isDone && i != task { // another process may have done it meanwhile
 			var err error
@@ -75,59 +88,140 @@ func (w *Work) importSplits(ctx context.Context, task int) error {
 			w.done[splitName(i)] = true
 			continue
 		}
-		if err := w.importSplit(ctx, i); err != nil {
+		err := w.importSplit(ctx, i)
+		if err == errBehindCut {
+			w.env.Inputs.Log.Warn("the backfill ends at an earlier split, so this task skips its other splits", "topic", w.topic.Name(), "split", i+1)
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// importSplit saves the result of split i.
+var errBehindCut = errors.New("the split does not count")
+
+// importSplit saves the result of split i, or returns errBehindCut.
 func (w *Work) importSplit(ctx context.Context, i int) error {
-	store := &guardedStore{Store: w.topic.Objects()}
-	staged := w.topic.Stage(w.base, w.Plan.ID, store)
-	var p part
-	err := w.openSource(ctx)
-	if err == nil {
-		env := w.env.Inputs
-		env.BacklogBytes = w.Plan.Bytes
-		env.RejectsOf = &source.RejectsOf{Topic: w.topic, Env: w.env.Inputs}
-		p, err = w.stageSplit(ctx, staged, env, i)
+	if isBehind, err := w.isBehindCut(ctx, i); isBehind || err != nil {
+		return cmp.Or(err, errBehindCut)
 	}
-	if store.wasAsked.Load() {
-		err = errReadsEarlier // whatever the import has made of that error
-	}
+	a := &attempt{Work: w, objects: &guardedStore{Store: w.topic.Objects()}}
+	p, err := a.run(ctx, i)
 	isCut := errors.Is(err, appender.ErrNeedsEarlier) || errors.Is(err, source.ErrSplitChanged)
 	if isCut {
 		p, err = part{Cut: err.Error()}, nil
-		w.env.Inputs.Log.Warn("the backfill ends before this split, and its commit imports the rest", "topic", w.topic.Name(), "split", i+1, "reason", p.Cut)
 	}
 	if err == nil {
 		err = w.refresh(ctx) // nothing would delete the objects of a void plan soon
 	}
-	isKept := false
+	var isFirst, isKept bool
 	if err == nil && !w.IsCommitted() {
-		var isFirst bool
 		isFirst, err = w.store(ctx, splitName(i), p)
 		isKept = !isCut && (isFirst || err != nil) // after an error, the result may be in the store
 	}
 	if !isKept {
-		_ = w.topic.Discard(context.WithoutCancel(ctx), store.created()) // a collection deletes what is left
+		_ = w.topic.Discard(context.WithoutCancel(ctx), a.created()) // a collection deletes what is left
+	}
+	if isCut && isFirst && err == nil {
+		return w.announce(ctx, cut{i, p.Cut})
 	}
 	return err
 }
 
-// stageSplit imports split i into a staged topic.
-func (w *Work) stageSplit(ctx context.Context, staged *manifest.Topic, env source.Env, i int) (part, error) {
+// attempt is one import of a split. Its objects have names of their own, because another process may import the same split.
+type attempt struct {
+	*Work
+	objects     *guardedStore
+	checkpoints []string
+}
+
+// inlineCursors is how many cursors the result of a split has at most. More go into a checkpoint that only the commit reads.
+const inlineCursors = 8
+
+// cursorList is that checkpoint.
+type cursorList struct {
+	Sources []manifest.Source `json:"sources"`
+}
+
+// run imports split i, and saves all but the result.
+func (a *attempt) run(ctx context.Context, i int) (part, error) {
+	var in input
+	if err := cmp.Or(a.load(ctx, inputName(i), &in), a.openSource(ctx)); err != nil {
+		return part{}, err
+	}
+	rejects := &heldrejects.Writer{Topic: a.topic, Plan: a.Plan.ID}
+	defer func() { a.checkpoints = append(a.checkpoints, rejects.Names...) }()
+	var isStopped atomic.Bool
+	env := a.env.Inputs
+	env.BacklogBytes = a.Plan.Bytes
+	env.RejectsOf = &source.RejectsOf{Hold: rejects.Add}
+	env.Stop = a.watchCut(ctx, i, &isStopped)
+
+	staged := a.topic.Stage(a.base, manifest.SpreadFolder(a.Plan.ID, i), a.objects)
+	p, err := a.stageSplit(ctx, staged, env, in)
+	switch {
+	case isStopped.Load():
+		return part{}, errBehindCut
+	case a.objects.wasAsked.Load():
+		return part{}, errReadsEarlier // whatever the import has made of that error
+	case err != nil:
+		return part{}, err
+	}
+
+	if err := rejects.Flush(ctx); err != nil {
+		return part{}, err
+	}
+	for _, name := range rejects.Names {
+		p.HeldRejects = append(p.HeldRejects, heldRejects{Name: name})
+	}
+	if len(p.Sources) > inlineCursors {
+		name := "cursors-" + string(a.topic.NewCommitID())
+		a.checkpoints = append(a.checkpoints, name)
+		_, err = a.topic.SaveCheckpoint(ctx, a.Plan.ID, name, cursorList{p.Sources})
+		p.Sources, p.CursorLists = nil, []string{name}
+	}
+	return p, err
+}
+
+// watchCut returns a source.Env.Stop that looks for a cut before split i every few seconds, and sets isStopped if there is one.
+func (a *attempt) watchCut(ctx context.Context, i int, isStopped *atomic.Bool) func() bool {
+	const interval = 5 * time.Second
+	var mu sync.Mutex
+	looked := a.topic.Now()
+	return func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		if now := a.topic.Now(); now.Sub(looked) >= interval && !isStopped.Load() {
+			isBehind, _ := a.isBehindCut(ctx, i) // it only saves work
+			looked = now
+			isStopped.Store(isBehind)
+		}
+		return isStopped.Load()
+	}
+}
+
+// created returns the keys of its objects, below the topic's folder.
+func (a *attempt) created() []string {
+	keys := a.objects.created()
+	for _, name := range a.checkpoints {
+		keys = append(keys, manifest.CheckpointKey(a.Plan.ID, name))
+	}
+	return keys
+}
+
+// stageSplit imports a split into a staged topic.
+func (w *Work) stageSplit(ctx context.Context, staged *manifest.Topic, env source.Env, in input) (part, error) {
 	if w.Seed != (manifest.Reading{}) {
 		if _, err := staged.Commit(ctx, manifest.Change{Edit: manifest.Append{After: w.base.Last, Reading: w.Seed}}); err != nil {
 			return part{}, err
 		}
 	}
 	var skipped int // edits
-	result, err := w.match.ImportSplit(ctx, env, staged, w.backlog, w.splits[i], func() (err error) {
-		if i > 0 {
-			_, err = staged.Commit(ctx, manifest.Change{Edit: placeholder(w.base.Last, w.startOf(i))})
+	result, err := w.match.ImportSplit(ctx, env, staged, in.Split, func() (err error) {
+		if in.After.After(w.base.Last) {
+			_, err = staged.Commit(ctx, manifest.Change{Edit: placeholder(w.base.Last, in.After)})
 		}
 		skipped = len(staged.StagedEdits())
 		return err
@@ -135,23 +229,23 @@ func (w *Work) stageSplit(ctx context.Context, staged *manifest.Topic, env sourc
 	if err != nil && !errors.Is(err, ingest.ErrRejected) {
 		return part{}, err
 	}
-	p := part{Messages: result.Messages, Rejected: result.Rejected, HasTimedRows: result.HasTimedRows, Reading: w.Seed}
-	p.MaxRejects = w.match.Options.MaxRejects
-	p.Continues, p.HeadLines = w.splits[i].Continues, w.splits[i].HeadLines
+	p := part{Messages: result.Messages, Rejected: result.Rejected, HasTimedRows: result.HasTimedRows, Reading: w.Seed, Notes: result.Notes}
+	p.MaxRejects, p.BeginsInput = w.match.Options.MaxRejects, in.BeginsInput
+	p.Continues, p.HeadLines = in.Continues, in.HeadLines
 	for _, edit := range staged.StagedEdits()[skipped:] {
 		if err := p.addEdit(edit); err != nil {
 			return part{}, err
 		}
 	}
-	if n := len(p.Ledgers); n > 0 && p.Ledgers[n-1].Ledger >= w.startOf(i+1).Ledger {
+	if n := len(p.Ledgers); n > 0 && p.Ledgers[n-1].Ledger >= in.NextLedger {
 		return part{}, fmt.Errorf("%w: they have ledgers of their own", appender.ErrNeedsEarlier)
 	}
 	return p, nil
 }
 
-// sample imports the first records of the backlog into memory, and returns what they have shown about the way of reading.
+// sample imports the first records of the first split into memory. Their Reading is what they have shown about the way of reading.
 // So a plan is refused if its tasks would fail at once.
-func (w *Work) sample(ctx context.Context) (manifest.Reading, error) {
+func (w *Work) sample(ctx context.Context, first input) (part, error) {
 	const sampleBytes = 256 << 10
 	base := *w.base
 	base.Settings.SegmentBytes = min(base.Settings.SegmentBytes, sampleBytes)
@@ -164,79 +258,10 @@ func (w *Work) sample(ctx context.Context) (manifest.Reading, error) {
 	env.Log, env.Progress, env.Doubted = nil, nil, func(manifest.Doubt) {}
 	env.Stop = func() bool { return true } // after the first commit
 	env.RejectsOf = new(source.RejectsOf)
-	p, err := sampler.stageSplit(ctx, w.topic.Stage(&base, w.Plan.ID, &scratchStore{Store: w.topic.Objects()}), env, 0)
+	p, err := sampler.stageSplit(ctx, w.topic.Stage(&base, w.Plan.ID, &scratchStore{Store: w.topic.Objects()}), env, first)
 	if errors.Is(err, appender.ErrNeedsEarlier) {
-		return manifest.Reading{}, source.Usagef("the source cannot be backfilled, because %w", err).WithHint("`compact sync` imports it in order")
+		return part{}, source.Usagef("the source cannot be backfilled, because %w", err).WithHint("`compact sync` imports it in order")
 	}
 	p.Reading.Binding, p.Reading.IsOutOfOrder = "", false
-	return p.Reading, err
-}
-
-// placeholderJob is the folder of a placeholder's objects, which do not exist.
-const placeholderJob = "earlier-splits"
-
-// placeholder returns an append that stands for the splits between two positions.
-func placeholder(after, through segments.Position) manifest.Append {
-	s := manifest.Segment{Range: segments.Range{After: after, Through: through}}
-	s.Object, s.Index = manifest.SegmentKeys(placeholderJob, "0", after)
-	s.Info = segments.Info{Bytes: 1, Counts: segments.Counts{Messages: 1}, Index: segments.IndexInfo{Bytes: 1, HeadBytes: 1}}
-	return manifest.Append{After: after, Segments: []manifest.Segment{s}, Ledgers: []segments.Ledger{{Ledger: through.Ledger}}}
-}
-
-var errReadsEarlier = fmt.Errorf("%w: they take values or times from stored rows, or change keys or columns", appender.ErrNeedsEarlier)
-
-// guardedStore is the store of a split's topic. It notices reads of the placeholder, and remembers what the import has created.
-type guardedStore struct {
-	objstore.Store
-	wasAsked atomic.Bool
-
-	mu   sync.Mutex
-	keys []string
-}
-
-func (s *guardedStore) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
-	if strings.Contains(key, "/"+placeholderJob+"/") {
-		s.wasAsked.Store(true)
-		return errReadsEarlier
-	}
-	return s.Store.ReadAt(ctx, key, p, off)
-}
-
-func (s *guardedStore) Put(ctx context.Context, key string, body objstore.Body) error {
-	err := s.Store.Put(ctx, key, body)
-	_, inTopic, _ := strings.Cut(key, "/")
-	if _, isOfJob := manifest.JobOf(inTopic); isOfJob && err == nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.keys = append(s.keys, inTopic)
-	}
-	return err
-}
-
-// created returns the keys of the new objects, below the topic's folder.
-func (s *guardedStore) created() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Sorted(slices.Values(s.keys))
-}
-
-// scratchStore reads a store, and keeps what is written in memory.
-type scratchStore struct {
-	objstore.Store
-	written mem.Store
-}
-
-func (s *scratchStore) Put(ctx context.Context, key string, body objstore.Body) error {
-	return s.written.Put(ctx, key, body)
-}
-
-func (s *scratchStore) Delete(ctx context.Context, key string) error {
-	return s.written.Delete(ctx, key)
-}
-
-func (s *scratchStore) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
-	if err := s.written.ReadAt(ctx, key, p, off); !errors.Is(err, objstore.ErrNotFound) {
-		return err
-	}
-	return s.Store.ReadAt(ctx, key, p, off)
+	return p, err
 }

@@ -7,12 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -46,10 +42,22 @@ func (w *Work) Do(ctx context.Context, index int) (compactor.Done, error) {
 	if err = w.explain(ctx, err); err != nil {
 		return compactor.Done{}, fmt.Errorf("plan %s: task %d: %w", w.Plan.ID, index, err)
 	}
-	if !w.IsCommitted() {
-		done.State = "done"
+	if w.IsCommitted() {
+		return done, nil
 	}
+	if round == Import {
+		w.joinIfLast(ctx)
+	}
+	done.State = "done"
 	return done, nil
+}
+
+// joinIfLast joins the splits if all import tasks are done. Otherwise all tasks of the next round would begin by reading all results, at the
+// same moment. They still do that after an error, and report it.
+func (w *Work) joinIfLast(ctx context.Context) {
+	if w.listDone(ctx) == nil && w.needs(Import) == nil && !w.done[joinedName] {
+		_, _, _ = w.stageAll(ctx)
+	}
 }
 
 // explain replaces an error that is due to the end of the plan: by nil if that was committed, and else by ErrVoid.
@@ -115,14 +123,6 @@ func (w *Work) needs(round Round) error {
 	return nil
 }
 
-// joined is the checkpoint with the result of the import round.
-type joined struct {
-	part
-	Compaction manifest.JobID `json:"compaction,omitempty"` // its plan; "": nothing can be compacted yet
-}
-
-const joinedName = "joined"
-
 // stageAll returns a staged topic that has the messages of all splits, and its latest version. It sets w.joined. The first process that
 // gets here joins the splits and plans their compaction for all others.
 func (w *Work) stageAll(ctx context.Context) (*manifest.Topic, *manifest.Manifest, error) {
@@ -147,39 +147,14 @@ func (w *Work) stageAll(ctx context.Context) (*manifest.Topic, *manifest.Manifes
 
 // loadJoined reads the joined splits, or else the result of each.
 func (w *Work) loadJoined(ctx context.Context) (*joined, error) {
-	all := new(joined)
 	if w.done[joinedName] {
+		all := new(joined)
 		return all, w.load(ctx, joinedName, all)
 	}
 	if err := w.needs(Import); err != nil {
 		return nil, err
 	}
-	type loaded struct {
-		part
-		err error
-	}
-	reads := ahead.Reader[int, *loaded]{MaxJobs: 16, Do: func(ctx context.Context, i int) *loaded {
-		l := new(loaded)
-		l.err = w.load(ctx, splitName(i), &l.part)
-		return l
-	}}
-	numbers := func(yield func(int) bool) {
-		for i := 0; i < w.Plan.Splits && yield(i); i++ {
-		}
-	}
-	all.Reading = w.Seed
-	count := 0
-	for next := range reads.Run(ctx, numbers) {
-		if next.err != nil {
-			return nil, next.err
-		}
-		if cut := all.join(&next.part, w.base.Backfill.After, w.Seed); cut != "" {
-			all.Cut = fmt.Sprintf("split %d of %d: %s", count+1, w.Plan.Splits, cut)
-			break
-		}
-		count++
-	}
-	return all, ctx.Err()
+	return w.joinSplits(ctx)
 }
 
 // planCompaction saves w.joined with a plan for the compaction of a staged version, or takes that of a faster process.
@@ -204,87 +179,6 @@ func (w *Work) planCompaction(ctx context.Context, staged *manifest.Topic, m *ma
 	}
 	w.joined = new(joined)
 	return w.load(ctx, joinedName, w.joined)
-}
-
-// Result is what the commit of a backfill has added. It is zero if an earlier one has done that.
-type Result struct {
-	Messages, Rejected int64
-	Cut                string // why some splits are left to an ordinary import, or ""
-}
-
-// Commit appends the messages of the backfill, and commits their compaction. The next publish adds the table files. Commit can be
-// repeated. Its errors are compactor.ErrNotDone and ErrVoid.
-func (w *Work) Commit(ctx context.Context) (r Result, err error) {
-	if !w.IsCommitted() {
-		r, err = w.commitMessages(ctx)
-		if err = w.explain(ctx, err); err != nil {
-			return Result{}, fmt.Errorf("plan %s: %w", w.Plan.ID, err)
-		}
-	}
-	if w.joined == nil {
-		w.joined = new(joined)
-		if _, err := w.topic.LoadCheckpoint(ctx, w.Plan.ID, joinedName, w.joined); err != nil {
-			return r, err
-		}
-	}
-	if w.joined.Compaction == "" {
-		return r, nil
-	}
-	_, err = compactor.Finish(ctx, w.topic, w.joined.Compaction, w.env.Job)
-	if errors.Is(err, manifest.ErrConflict) || errors.Is(err, compactor.ErrNoPlan) || errors.Is(err, compactor.ErrNotDone) {
-		return r, nil // another run has compacted meanwhile, and the next one does the rest
-	}
-	return r, err
-}
-
-func (w *Work) commitMessages(ctx context.Context) (Result, error) {
-	for _, round := range []Round{Import, Resolve, Write} {
-		if err := w.needs(round); err != nil {
-			return Result{}, err
-		}
-	}
-	all := new(joined)
-	if err := w.load(ctx, joinedName, all); err != nil {
-		return Result{}, err
-	}
-	w.joined = all
-	edit := all.edit(w.base)
-	hasOlderRows, err := w.hasOlderRows(ctx)
-	if err != nil {
-		return Result{}, err
-	}
-	if hasOlderRows {
-		reason := "a row of the backfill has replaced one with a newer event time, because the topic orders by position"
-		edit.Doubts = append(edit.Doubts, manifest.Doubt{Kind: manifest.DoubtOlderRow, Reason: reason})
-	}
-	m, err := w.topic.Commit(ctx, manifest.Change{Job: w.Plan.ID, Edit: edit})
-	if err != nil {
-		return Result{}, err
-	}
-	w.base = m
-	return Result{all.Messages, all.Rejected, all.Cut}, nil
-}
-
-// hasOlderRows reports whether a resolve task has found a row that replaces a newer one.
-func (w *Work) hasOlderRows(ctx context.Context) (bool, error) {
-	if !w.joined.HasTimedRows {
-		return false, nil
-	}
-	var isFound atomic.Bool
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(16)
-	for _, index := range w.Plan.Rounds()[slices.Index(rounds, Resolve)] {
-		reads.Go(func() error {
-			var result taskResult
-			err := w.load(ctx, taskName(index), &result)
-			if result.HasOlderRows {
-				isFound.Store(true)
-			}
-			return err
-		})
-	}
-	err := reads.Wait()
-	return isFound.Load(), err
 }
 
 // ErrNeedsMemory says that a process has less memory than the tasks of a plan were sized for.
@@ -326,6 +220,3 @@ func (w *Work) Complete(ctx context.Context) (Result, error) {
 	}
 	return w.Commit(ctx)
 }
-
-// Forget deletes the checkpoints of a committed backfill. Call it once the table is published, because they list its files.
-func (w *Work) Forget(ctx context.Context) error { return w.topic.DeleteCheckpoints(ctx, w.Plan.ID) }

@@ -175,3 +175,15 @@ func TestATaskNeedsHalfOfThePlannedMemoryAndASyncAllOfIt(t *testing.T) {
 	f.env.Job.Policy.Memory = 1 << 30
 	f.complete()
 }
+
+func TestOnlyAsManyTasksImportAsTheSourceCanServe(t *testing.T) {
+	f := newFixture(t, threeFiles())
+	f.source.maxTasks = 2
+	f.newPlan(3)
+	f.do(2, 1, 0)
+	if want := []int{1, 0, 2}; !slices.Equal(f.source.imports, want) || f.plan.Importers != 2 {
+		t.Errorf("%+v has imported the splits %v, want %v", f.plan, f.source.imports, want)
+	}
+	f.complete()
+	f.wantSameAsImport()
+}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,6 +25,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -33,7 +35,7 @@ import (
 
 var backfillSeeds = flag.Int("backfill-seeds", 0, "cases of TestABackfillEqualsAnOrdinaryImport (default: by the tier)")
 
-// contents returns all that must not depend on how a topic was loaded: its log, its state, its doubts and its table.
+// contents returns all that must not depend on how a topic was loaded: its log, its state, its rejects, its doubts and its table.
 func (w *world) contents(name string) (lines []string) {
 	w.Helper()
 	for _, view := range []readerlib.View{readerlib.Raw, readerlib.Compacted} {
@@ -44,6 +46,12 @@ func (w *world) contents(name string) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%v %q %q %v", view, m.Key, m.Value, m.EventTime))
 		}
 	}
+	if rejects, err := manifest.Open(w.Context(), w.Store, "bad", manifest.Env{}); err == nil {
+		for m, err := range source.Read(w.Context(), rejects, readerlib.Options{}) {
+			w.Must(err)
+			lines = append(lines, fmt.Sprintf("reject %q %s", m.Value, m.Properties))
+		}
+	}
 	m := w.Latest(name)
 	for _, d := range m.Doubts {
 		lines = append(lines, string(d.Kind))
@@ -52,7 +60,8 @@ func (w *world) contents(name string) (lines []string) {
 	w.Must(err)
 	v, err := w.Runner.Verify(w.Context(), w.Topic(name), jobs.VerifyOptions{})
 	w.Must(err)
-	return append(append(lines, schema.Encode(), fmt.Sprint(m.Features(), v.Findings)), w.TableRows(name)...)
+	features := slices.DeleteFunc(slices.Clone(m.Features()), func(name string) bool { return name == "column_checksums" }) // only batches have them
+	return append(append(lines, schema.Encode(), fmt.Sprint(features, v.Findings)), w.TableRows(name)...)
 }
 
 func (w *world) equals(other *world, name, when string) {
@@ -329,20 +338,32 @@ func TestACycleCompletesAnAbandonedBackfill(t *testing.T) {
 	w.Equal("the messages", w.messages("stock"), 9)
 }
 
-func TestTheRejectsOfAllSplitsCountTogether(t *testing.T) {
-	for most, wantsCut := range map[int]bool{4: false, 3: true} {
-		w := newWorld(t, fmt.Sprintf("sources: [{from: 's3://in/', topic: t, key: id, rejects: bad, rejects-max: %d}]", most))
+func TestOnlyTheCommitOfABackfillKeepsItsRejectsAndAnErasureReachesThemBefore(t *testing.T) {
+	for _, erases := range []bool{false, true} {
+		w := newWorld(t, "sources: [{from: 's3://in/', topic: t, key: id, rejects: bad, rejects-max: 1}]")
 		for i := range 2 {
-			w.write(fmt.Sprint(i, ".ndjson"), fmt.Sprintf(`{"id":%d}|{"id":|{"id":|{"id":9}|`, i))
+			w.write(fmt.Sprint(i, ".csv"), fmt.Sprintf("id,n|%d,1|secret%[1]d,1,too many|", i))
 		}
 		p := w.Plan("t", 2)
 		w.Tasks("t", p, 0, 1, 2, 3)
+		_, err := manifest.Open(t.Context(), w.Store, "bad", manifest.Env{})
+		w.wantError(err, manifest.ErrTopicNotFound)
+		if erases {
+			_, err := erase.Keys(t.Context(), w.Topic("t"), [][]byte{[]byte("secret1")}, erase.Settings{})
+			w.Must(err)
+			for key := range w.Objects("") {
+				w.Equal(key+" has rejects", strings.Contains(key, "/rejects-"), false)
+			}
+			_, err = w.TryCommit(t.Context(), nil, "t", p)
+			w.wantError(err, backfill.ErrVoid)
+			continue
+		}
 		w.Must(w.WithBackfill(t.Context(), nil, "t", p, func(b *pipeline.Backfill, _ pipeline.Env) error {
 			err := b.Commit(t.Context())
 			w.wantError(b.Rejected(), ingest.ErrRejected)
 			return err
 		}))
-		w.Equal("a cut", strings.Contains(w.Logged.String(), "more than 3 records would be rejected"), wantsCut)
+		w.Equal("the messages and the rejects", []any{w.messages("t"), w.messages("bad")}, []any{2, 2})
 	}
 }
 

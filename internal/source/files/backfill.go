@@ -3,194 +3,291 @@ package files
 import (
 	"context"
 	"encoding/json/v2"
-	"errors"
 	"fmt"
+	"io"
 	"math"
-	"sync/atomic"
+	"slices"
 
-	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/dustin/go-humanize"
+
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/files/recount"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// splits is the backlog of a source as a backfill sees it. Each process makes the ordinary plan of its own listing, and a split
-// names some neighbouring steps of that plan by the IDs of their files.
-type splits struct {
-	listing Found
-	plan    *plan
-	indexes map[string]int // of the files to add, by their IDs
-}
+// A backfill divides the ordinary plan of a listing. Only the process that plans it sees the whole folder:
+//
+//	Divide        this file        lists the folder, takes all decisions about it, and gives each split its part of them
+//	ImportSplit   split.go         looks up the files of one split, and adds them
+//	Join          splitnotes.go    checks that each split continues the earlier ones, and stores what the set knows as a whole
 
-// fileSplit is source.Split.What.
+var _ interface {
+	source.Splitter
+	source.Joiner
+} = Driver{}
+
+// fileSplit is source.Split.What. It has paths as bytes, because they need not be UTF-8.
 type fileSplit struct {
-	Files [][]byte `json:"files"`           // their IDs, which need not be UTF-8
-	Piece *piece   `json:"piece,omitempty"` // of the only one
+	Files   []plannedFile `json:"files"`
+	Piece   *piece        `json:"piece,omitempty"`   // of the only one
+	Earlier []plannedFile `json:"earlier,omitempty"` // the last files before them; see doubtMisfits
+
+	Width int `json:"width,omitzero"` // of the files before the backfill; see width.go
+
+	// These are what other files have shown; see preview.go.
+	Dropped   []string        `json:"dropped,omitempty"`
+	KeyColumn string          `json:"key_column,omitempty"`
+	Markers   mapping.Markers `json:"markers,omitempty"`
+
+	// Covered is the Count and the Digest of the summary once the topic has this split and the earlier ones.
+	Covered coverage `json:"covered"`
+
+	Opening *opening `json:"opening,omitempty"` // only of the first split
 }
 
-// OpenSplits implements source.Splitter.
-func (d Driver) OpenSplits(ctx context.Context, to *source.Import) (source.Splits, error) {
+// opening is what the plan has found out about the folder as a whole.
+type opening struct {
+	Doubts     []manifest.Doubt `json:"doubts,omitempty"`
+	Summary    summary          `json:"summary"`
+	PartlyRead partlyReadFiles  `json:"partly_read,omitempty"` // changes
+}
+
+type coverage struct {
+	Count  int    `json:"count"`
+	Digest string `json:"digest"`
+}
+
+// plannedFile is a file with the decisions of its step.
+type plannedFile struct {
+	ID    []byte `json:"id"`
+	Name  []byte `json:"name,omitempty"` // unless it is the ID
+	Depth int    `json:"depth,omitzero"`
+
+	Size    int64  `json:"size"`
+	Stamp   uint64 `json:"stamp,string"`
+	Changed uint64 `json:"changed,string,omitzero"`
+
+	Precedes   []byte          `json:"precedes,omitempty"` // the name of that file
+	OrderDoubt *manifest.Doubt `json:"order_doubt,omitempty"`
+	IsLeftOver bool            `json:"left_over,omitzero"`
+}
+
+func plannedOf(s *step) plannedFile {
+	f := s.file
+	p := plannedFile{ID: []byte(f.ID), Depth: f.Depth, Size: f.Size, Stamp: f.stamp, Changed: f.changed, IsLeftOver: s.IsLeftOver}
+	if f.Name != f.ID {
+		p.Name = []byte(f.Name)
+	}
+	if s.precedes != nil {
+		p.Precedes = []byte(s.precedes.Name)
+	}
+	if s.orderDoubt.Kind != "" {
+		p.OrderDoubt = &s.orderDoubt
+	}
+	return p
+}
+
+// Divide implements source.Splitter.
+func (d Driver) Divide(ctx context.Context, to *source.Import, tasks int) (source.Division, error) {
 	switch {
 	case to.Snapshot:
-		return nil, source.Usagef("the files of a source with {snapshot} are compared with the topic, so they cannot be backfilled")
+		return source.Division{}, source.Usagef("the files of a source with {snapshot} are compared with the topic, so they cannot be backfilled")
 	case d.Log != nil || !countsLines(to.Format):
-		return nil, source.Usagef("the records of a log depend on each other, so they cannot be backfilled")
+		return source.Division{}, source.Usagef("the records of a log depend on each other, so they cannot be backfilled")
 	}
 	t := &target{Import: to}
-	listing, err := t.job().findFiles(ctx)
+	listing, p, err := t.planBackfill(ctx)
 	if err != nil {
-		return nil, err
+		return source.Division{}, err
 	}
-	if err := t.refuseSnapshots(ctx); err != nil {
-		return nil, err
+	var adding []*File
+	for i := range p.steps {
+		if p.steps[i].action == addFile {
+			adding = append(adding, p.steps[i].file)
+		}
+	}
+	if len(adding) == 0 {
+		return source.Division{}, nil
+	}
+
+	e := &execution{target: t, listing: listing, plan: p, overlap: newOverlapGuard(t, p)}
+	e.progress = newProgress(t, listing, p, e.overlap)
+	if err := e.open(ctx); err != nil {
+		return source.Division{}, err
+	}
+	t.warnOfSimilar(p.similar)
+	t.width = p.width.columns
+	t.findMarkers(ctx, listing.Files)
+	if err := t.findDropped(ctx, listing.Files); err != nil {
+		return source.Division{}, err
+	}
+
+	v := &divider{target: t, listing: listing, plan: p}
+	v.Rows = t.estimateRows(ctx, adding)
+	err = v.divide(ctx, adding, tasks)
+	return v.Division, err
+}
+
+// planBackfill returns the listing of the source, and its ordinary plan.
+func (t *target) planBackfill(ctx context.Context) (Found, *plan, error) {
+	listing, err := t.job().findFiles(ctx)
+	if err == nil {
+		err = t.refuseSnapshots(ctx)
+	}
+	if err != nil {
+		return listing, nil, err
 	}
 	p, err := t.plan(ctx, listing)
 	if err != nil {
-		return nil, err
+		return listing, nil, err
 	}
-	if p.refusal != nil {
-		return nil, p.refusal
-	}
-	s := &splits{listing: listing, plan: p, indexes: make(map[string]int)}
 	for i := range p.steps {
-		switch step := &p.steps[i]; {
-		case step.move != nil, step.action == reloadFile, step.action == addFile && step.file.stream != nil:
-			return nil, fmt.Errorf("%w: %s is a pipe, was moved, or is part of a new full load", source.ErrSplitChanged, step.file.Name)
-		case step.action == addFile:
-			s.indexes[step.file.ID] = i
+		s := &p.steps[i]
+		if p.refusal == nil && (s.action == reloadFile || (s.action == addFile && s.file.stream != nil)) {
+			return listing, nil, fmt.Errorf("%w: %s is a pipe, or is part of a new full load", source.ErrSplitChanged, s.file.Name)
 		}
 	}
-	return s, nil
+	return listing, p, p.refusal
+}
+
+// divider makes the splits of a plan.
+type divider struct {
+	*target
+	listing Found
+	plan    *plan
+	source.Division
 }
 
 // fileBytes is the size of a file whose import takes as long as opening it.
 const fileBytes = 16 << 10
 
-// Divide implements source.Splits.
-func (s *splits) Divide(ctx context.Context, to *source.Import, tasks int) (list []source.Split, _ error) {
-	var steps []*step
+// divide gives each split an even share of the files to add.
+func (v *divider) divide(ctx context.Context, adding []*File, tasks int) error {
 	var total int64
-	for i := range s.plan.steps {
-		if step := &s.plan.steps[i]; step.action == addFile {
-			steps = append(steps, step)
-			total += step.file.Size + fileBytes
-		}
+	for _, f := range adding {
+		total += f.Size + fileBytes
 	}
 	share := float64(total) / float64(source.SplitCount(total, tasks))
-	t := &target{Import: to, width: s.plan.width.columns}
 	var before int64 // bytes of the files so far
-	var group []*File
+	var group []int  // indexes of steps
 	groupShare := 0
-	for _, step := range steps {
-		f := step.file
+	for i := range v.plan.steps {
+		s := &v.plan.steps[i]
+		if s.action != addFile {
+			continue
+		}
+		f := s.file
 		own := int(float64(before+(f.Size+fileBytes)/2) / share) // the share that has its middle
 		before += f.Size + fileBytes
 		var pieces []piece
-		if n := int(math.Round(float64(f.Size) / share)); n > 1 && !step.isBegun() {
+		if n := int(math.Round(float64(f.Size) / share)); n > 1 && !s.isBegun() {
 			var err error
-			if pieces, err = t.divide(ctx, f, n); err != nil {
-				return nil, err
+			if pieces, err = v.piecesOf(ctx, f, n); err != nil {
+				return err
 			}
+		}
+		if pieces == nil && f.Size > 4*source.SplitBytes {
+			v.warnAbout(f, "one task must import all of a large file. Only Parquet with several row groups, and uncompressed CSV and JSON lines "+
+				"can be divided, unless the topic has begun them", "size", humanize.IBytes(uint64(f.Size)))
 		}
 		if len(group) > 0 && (own != groupShare || pieces != nil) {
-			list, group = append(list, splitOf(group, nil)), nil
+			v.addSplit(group, nil)
+			group = nil
 		}
 		if pieces == nil {
-			group, groupShare = append(group, f), own
+			group, groupShare = append(group, i), own
 		}
 		for _, p := range pieces {
-			split := splitOf([]*File{f}, &p)
-			if !p.IsFirst {
-				split.Continues, split.HeadLines = s.plan.set.cursor(step.id), p.HeadLines
-			}
-			list = append(list, split)
+			v.addSplit([]int{i}, &p)
 		}
 	}
 	if len(group) > 0 {
-		list = append(list, splitOf(group, nil))
+		v.addSplit(group, nil)
 	}
-	return list, nil
+	return nil
 }
 
-// splitOf returns the split of some files, or of a piece of one.
-func splitOf(files []*File, p *piece) source.Split {
-	split, what := source.Split{Ledgers: int64(len(files))}, fileSplit{Piece: p}
-	for _, f := range files {
-		what.Files = append(what.Files, []byte(f.ID))
-		split.Bytes += f.Size
+// addSplit adds the split of the steps with some indexes, or of a piece of one.
+func (v *divider) addSplit(indexes []int, p *piece) {
+	steps, findings := v.plan.steps, v.Saved.Findings()
+	split := source.Split{Ledgers: int64(len(indexes)), BeginsInput: p == nil || p.IsFirst}
+	what := fileSplit{Piece: p, Width: v.plan.width.columns, KeyColumn: findings.KeyColumn(), Markers: findings.Markers()}
+	_, what.Dropped = findings.Known()
+	if len(v.Splits) == 0 {
+		what.Opening = &opening{Doubts: v.plan.doubts, Summary: v.plan.summary, PartlyRead: v.plan.partlyRead.changes}
+	}
+	for _, i := range indexes {
+		what.Files = append(what.Files, plannedOf(&steps[i]))
+		split.Bytes += steps[i].file.Size
+	}
+	first, end := indexes[0], indexes[len(indexes)-1]+1
+	if split.BeginsInput {
+		for i := max(0, first-earlierFiles); i < first; i++ {
+			what.Earlier = append(what.Earlier, plannedOf(&steps[i]))
+		}
+	} else {
+		split.Continues, split.HeadLines = v.plan.set.cursor(steps[first].id), p.HeadLines
 	}
 	if p != nil {
 		split.Bytes = p.bytes
 	}
-	split.What, _ = json.Marshal(what) // which has only numbers and bytes
-	return split
+
+	what.Covered.Count = first
+	if p == nil || p.IsLast {
+		for what.Covered.Count = end; what.Covered.Count < len(steps) && steps[what.Covered.Count].isUpToDate; {
+			what.Covered.Count++
+		}
+	}
+	what.Covered.Digest = v.listing.digest(what.Covered.Count)
+
+	if steps[first].file.store != nil {
+		const firstReads = 32 // of the objects of a split, which begin small
+		readBytes := int64(maxReadBytes)
+		if steps[first].file.format() == format.Parquet { // each column has reads of its own
+			readBytes /= 4
+		}
+		v.Reads += int64(len(indexes)+len(what.Earlier)) + min(firstReads, split.Bytes/firstReadBytes) + split.Bytes/readBytes
+	}
+	split.What, _ = json.Marshal(what, anyText) // which has only texts, numbers and bytes
+	v.Splits = append(v.Splits, split)
 }
 
-// Import implements source.Splits.
-func (s *splits) Import(ctx context.Context, to *source.Import, split source.Split) error {
-	var what fileSplit
-	if err := json.Unmarshal(split.What, &what); err != nil {
-		return err
+// estimateRows returns about how many rows some files have, from a few of them.
+func (t *target) estimateRows(ctx context.Context, files []*File) int64 {
+	const sampledFiles = 3
+	var rows, sampled, total float64
+	for _, f := range files {
+		total += float64(f.Size)
 	}
-	p, listing := *s.plan, Found{isSet: true, Folder: s.listing.Folder}
-	p.steps = nil
-	for _, id := range what.Files {
-		i, isListed := s.indexes[string(id)]
-		if !isListed {
-			return fmt.Errorf("%w: %s is gone", source.ErrSplitChanged, id)
-		}
-		p.steps = append(p.steps, s.plan.steps[i])
-		listing.Files = append(listing.Files, s.plan.steps[i].file)
-	}
-	if what.Piece != nil {
-		part := *p.steps[0].file
-		if part.Size != what.Piece.Size || part.stamp != what.Piece.Stamp {
-			return fmt.Errorf("%w: %s was written", source.ErrSplitChanged, part.Name)
-		}
-		part.piece = what.Piece
-		p.steps[0].file = &part
-	}
-	t := &target{Import: to}
-	guesses := &guessLog{Logger: to.Env.Log}
-	if what.Piece != nil && !what.Piece.IsOfGroups {
-		to.Env.Log = guesses
-		if what.Piece.HeadLines > 0 || to.Format.Name == format.CSV || listing.Files[0].format() == format.CSV {
-			to.StopAtRejects() // what a row of CSV may look like depends on the first rows of its file
+	files = slices.DeleteFunc(slices.Clone(files), func(f *File) bool { return f.Size == 0 })
+	for _, f := range pickEvenly(files, sampledFiles) {
+		if perByte := t.rowsPerByte(ctx, f); perByte > 0 {
+			rows += perByte * float64(f.Size)
+			sampled += float64(f.Size)
 		}
 	}
-	e := &execution{target: t, listing: listing, plan: &p, whole: s.listing.Files, overlap: newOverlapGuard(t, &p)}
-	e.progress = newProgress(t, listing, &p, e.overlap)
-	staged, err := t.Topic.Latest(ctx)
+	if sampled == 0 {
+		return 0
+	}
+	return int64(rows / sampled * total)
+}
+
+// rowsPerByte returns 0 if the beginning of a file does not tell. Its task reports any error.
+func (t *target) rowsPerByte(ctx context.Context, f *File) float64 {
+	in, s, err := fileProbe{ctx, t}.open(f)
 	if err != nil {
-		return err
+		return 0
 	}
-	e.overlap.seen = staged.Last
-	t.ExpectBytes(split.Bytes)
-	reading, done := t.Stoppable(ctx)
-	if err = e.prepare(reading, ctx); err == nil {
-		err = e.addAll(reading, ctx)
+	defer in.Close()
+	if file, isSeekable := in.(Seekable); isSeekable && s.Format.Name == format.Parquet {
+		return float64(recount.Parquet(file, file.Size())) / float64(f.Size)
 	}
-	err = done(err)
-	if what.Piece != nil && (t.Result.Waits || errors.Is(err, ingest.ErrBadInput)) {
-		// The piece may begin or end within a row. If not, the ordinary import names the right line.
-		return needsWholeFile(what.Piece.name(listing.Files[0].Name) + " has a bad row, or was divided within quotes")
-	}
-	if guess := guesses.first.Load(); guess != nil && err == nil {
-		return needsWholeFile(what.Piece.name(listing.Files[0].Name) + " needs a guess that only the whole file allows: " + *guess)
-	}
-	return err
+	size, rows := min(f.Size, firstReadBytes), -1
+	_ = preview(io.LimitReader(in, size), s.Format, new(mapping.Findings), func() bool {
+		rows++
+		return false
+	})
+	return float64(max(rows, 0)) / float64(size)
 }
-
-// needsWholeFile is the reason why a piece cannot be read by itself.
-type needsWholeFile string
-
-func (e needsWholeFile) Error() string { return string(e) }
-func (e needsWholeFile) Unwrap() error { return appender.ErrNeedsEarlier }
-
-// guessLog keeps the first warning of a piece. The reader warns of each guess that it makes from the rows, such as their encoding or a total.
-type guessLog struct {
-	source.Logger
-	first atomic.Pointer[string]
-}
-
-func (l *guessLog) Warn(message string, _ ...any) { l.first.CompareAndSwap(nil, &message) }

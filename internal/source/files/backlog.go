@@ -68,7 +68,7 @@ func (j *job) exportBacklog(ctx context.Context, m *manifest.Manifest, in Found)
 }
 
 // filesBeyond returns the files that a version does not have to their ends. Nil has none. An import has work if there are
-// any, and also if a partly read file is gone.
+// any, and also if a partly read file is gone, or a backfill has left a search.
 func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (_ source.Lag, hasWork bool, _ error) {
 	if m == nil {
 		return backlogOf(in.Files), len(in.Files) > 0, nil
@@ -84,7 +84,11 @@ func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (
 		}
 	}
 	probe := fileProbe{ctx, &target{Import: &source.Import{Job: j.Job}}}
-	return backlogOf(left), len(left) > 0 || len(inv.partlyReadAndGone(in.Files, probe)) > 0, nil
+	hasWork = len(left) > 0 || len(inv.partlyReadAndGone(in.Files, probe)) > 0
+	if !hasWork && len(in.Files) > 0 {
+		hasWork, err = awaitsSearch(ctx, m)
+	}
+	return backlogOf(left), hasWork, err
 }
 
 func backlogOf(files []*File) source.Lag {

@@ -20,17 +20,35 @@ import (
 // a wildcard unless name= follows it.
 var bucketAddress = regexp.MustCompile(`(?s)^((?i:s3://[^/?]*|minio://[^/?]*/?[^/?]*))/?(.*?)(\?\w+=.*)?$`)
 
+// openBucket returns the store for one listing of an address. bucket is what the IDs of its objects begin with.
+func (j *job) openBucket(ctx context.Context, address string) (_ objstore.Store, bucket, key string, _ error) {
+	m := bucketAddress.FindStringSubmatch(address)
+	store, err := j.Env.Bucket(ctx, m[1]+m[3])
+	if foreign, ok := store.(source.ForeignBucket); ok && err == nil {
+		store = foreign.Foreign() // an earlier listing may have seen other objects
+	}
+	return store, m[1] + "/", m[2], err
+}
+
+// objectOf describes a listed object.
+func objectOf(store objstore.Store, bucket string, e objstore.Entry) *File {
+	f := &File{Name: bucket + e.Key, store: store, key: e.Key, Size: e.Bytes, modified: e.Modified, stamp: uint64(e.Modified.UnixNano())}
+	f.ID = f.Name
+	if e.Tag != "" {
+		f.stamp = xxhash.Sum64String(e.Tag)
+	}
+	if f.isFullLoad() && !e.Modified.IsZero() { // a new full load can have parts with the same contents
+		f.changed = uint64(e.Modified.UnixNano())
+	}
+	return f
+}
+
 // findObjects returns what an address names: an object, or else the objects below a prefix, or else those
 // that match a pattern.
 func (j *job) findObjects(ctx context.Context, address string) (Found, error) {
-	m := bucketAddress.FindStringSubmatch(address)
-	bucket, key := m[1]+"/", m[2]
-	store, err := j.Env.Bucket(ctx, m[1]+m[3])
+	store, bucket, key, err := j.openBucket(ctx, address)
 	if err != nil {
 		return Found{}, err
-	}
-	if bucket, ok := store.(source.ForeignBucket); ok {
-		store = bucket.Foreign() // for this listing; an earlier one may have seen other objects
 	}
 	prefix, folder := key, key
 	if i := strings.IndexAny(key, wildcards); i >= 0 {
@@ -53,13 +71,7 @@ func (j *job) findObjects(ctx context.Context, address string) (Found, error) {
 		if err != nil {
 			return Found{}, err
 		}
-		f := &File{Name: bucket + e.Key, ID: bucket + e.Key, store: store, key: e.Key, Size: e.Bytes, modified: e.Modified, stamp: uint64(e.Modified.UnixNano())}
-		if e.Tag != "" {
-			f.stamp = xxhash.Sum64String(e.Tag)
-		}
-		if f.isFullLoad() && !e.Modified.IsZero() { // a new full load can have parts with the same contents
-			f.changed = uint64(e.Modified.UnixNano())
-		}
+		f := objectOf(store, bucket, e)
 		if refuseMark(f.ID) != nil {
 			marks = append(marks, f.ID)
 		}

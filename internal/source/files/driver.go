@@ -14,6 +14,7 @@
 //   - The order of files, and late ones: order.go, late.go; with several writers writers.go; if names imply no order unknown.go.
 //   - Selecting an export, and checking that it is complete: exports.go; where it ends exportbounds.go.
 //   - A new AWS DMS full load, and the files that it leaves: reload.go, applyreload.go, leftovers.go.
+//   - Importing files on many machines: backfill.go; parts of a large file pieces.go.
 //   - Several tables in one folder: tables.go, othertable.go, misfit.go; cmd/internal/scaffold/tables.go.
 package files
 
@@ -22,6 +23,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -114,7 +116,13 @@ type target struct {
 	cutFile  string      // the first one whose last record waits for its end
 
 	width       int            // the most columns that a file without a header has had; see width.go
+	leastWidth  int            // the fewest that one of this import has had, or 0
 	leastWidths map[string]int // that files must have, by their IDs
+
+	// These are for backfills.
+	isSplit       bool        // the listing is a split, which leaves all that concerns the whole set to its plan and its join
+	hasJudgedRows atomic.Bool // the decoder of a piece has raised a doubt, which the other rows of its file might have spared
+	isStaged      bool        // the topic has all rows of a backfill, and none is compacted
 }
 
 func (t *target) job() *job { return &job{t.Job, t.log} }

@@ -75,15 +75,15 @@ type execution struct {
 	progress *progress
 	overlap  *overlapGuard
 
-	// whole has all files of the source if the listing is only a split of them, and is nil otherwise.
-	whole []*File
+	// earlier has the last files before the listing of a split.
+	earlier []*File
 
 	hasWarnedOfLate bool
 	isOutOfOrder    bool // see manifest.Reading; one commit can have the rows of several files
 }
 
-// prepare commits what comes before the rows of the files to add.
-func (e *execution) prepare(ctx, working context.Context) error {
+// open commits the state that does not depend on any row being added.
+func (e *execution) open(working context.Context) error {
 	e.raise(e.plan.openingDoubt)
 	for _, sources := range [][]manifest.Source{e.plan.opening, e.plan.aliases} {
 		if len(sources) == 0 {
@@ -93,7 +93,12 @@ func (e *execution) prepare(ctx, working context.Context) error {
 			return err
 		}
 	}
-	if err := e.adoptMoved(working); err != nil {
+	return e.adoptMoved(working)
+}
+
+// prepare commits what comes before the rows of the files to add.
+func (e *execution) prepare(ctx, working context.Context) error {
+	if err := e.open(working); err != nil {
 		return err
 	}
 	e.width = e.plan.width.columns
@@ -140,11 +145,10 @@ const (
 // addAll adds files one after the other. An error ends the run, because the messages of a later file would
 // replace those that are missing.
 func (e *execution) addAll(ctx, working context.Context) error {
-	files, all := e.listing.Files, e.listing.Files
-	if e.whole != nil {
-		all = e.whole
+	files := e.listing.Files
+	if !e.isSplit {
+		e.findMarkers(ctx, files)
 	}
-	e.findMarkers(ctx, all)
 	results := make([]source.FileResult, len(files))
 	if e.listing.isSet {
 		e.Result.Files = results
@@ -158,8 +162,8 @@ func (e *execution) addAll(ctx, working context.Context) error {
 			return err
 		}
 		results[i] = source.FileResult{File: f.Name, State: ingest.AlreadyIngested}
-		if i == firstToAdd {
-			if err := e.findDropped(ctx, all); err != nil {
+		if i == firstToAdd && !e.isSplit {
+			if err := e.findDropped(ctx, files); err != nil {
 				return err
 			}
 		}
@@ -175,15 +179,14 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		}
 		err := e.addBatch(ctx, working, batch, results, isLast)
 		if e.progress != nil {
-			withSummary := (err != nil || isLast) && e.whole == nil
-			err = cmp.Or(err, e.progress.save(working, withSummary))
+			err = cmp.Or(err, e.saveProgress(working, err != nil || isLast))
 		}
 		if err != nil {
 			return err
 		}
 		batch, size = nil, 0
 	}
-	if e.whole == nil {
+	if !e.isSplit {
 		if err := e.noteLostColumns(working, false); err != nil {
 			return err
 		}
@@ -195,6 +198,16 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (e *execution) saveProgress(ctx context.Context, isLast bool) error {
+	if !e.isSplit {
+		return e.progress.save(ctx, isLast)
+	}
+	if len(e.progress.states) == 0 {
+		return nil
+	}
+	return e.progress.saveStates(ctx, false)
 }
 
 // addBatch adds the files with some indexes, and sets their results in done.
@@ -211,14 +224,19 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			inputs[n] = e.guarded(s, inputs[n])
 		}
 	}
-	if n := len(inputs); n > 0 && isLast && isTracked && e.whole == nil {
+	if n := len(inputs); n > 0 && isLast && isTracked && !e.isSplit {
 		inputs[n-1].Closing = func(_ context.Context, results []ingest.Result) []manifest.Source {
 			return e.progress.closingSources(batch, results)
 		}
 	}
 	readAhead(ctx, files)
-	if first := slices.IndexFunc(batch, func(i int) bool { return !e.plan.steps[i].isBegun() }); first >= 0 && isTracked {
-		e.doubtMisfits(ctx, e.listing.Files[:batch[first]], files[first:])
+	isNew := func(i int) bool {
+		s := &e.plan.steps[i]
+		return !s.isBegun() && (s.file.piece == nil || s.file.piece.IsFirst)
+	}
+	if first := slices.IndexFunc(batch, isNew); first >= 0 && isTracked {
+		before := e.listing.Files[max(0, batch[first]-earlierFiles):batch[first]]
+		e.doubtMisfits(ctx, slices.Concat(e.earlier, before), files[first:])
 	}
 	results, err := ingest.RunAll(working, e.Topic, inputs)
 	for n := range results {
@@ -232,7 +250,7 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			}
 			err = cmp.Or(e.raceBehind(ctx, f, cursor, result, err), err)
 			err = e.explain(&e.plan.steps[i], f.blame(err))
-			if isSplit := e.whole != nil; e.listing.isSet && !isSplit && e.Env.ResyncOf == nil {
+			if e.listing.isSet && !e.isSplit && e.Env.ResyncOf == nil {
 				err = withLeftOver(err, e.listing.Files, i, messagesBefore, isTracked)
 			}
 			return err

@@ -162,7 +162,7 @@ func (f *File) OpenAt(ctx context.Context) (Seekable, error) {
 	if f.piece == nil {
 		return Seekable{io.NewSectionReader(untilEnd{ctx, from}, 0, size), closer}, nil
 	}
-	view, err := f.piece.view(untilEnd{ctx, from})
+	view, err := f.piece.view(untilEnd{ctx, from}, f.Size)
 	if err != nil {
 		return Seekable{}, errors.Join(err, closer.Close())
 	}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -72,6 +73,55 @@ type identity struct {
 	state    manifest.Source
 	hasState bool
 	aliases  []manifest.Source // of a new file; they must be stored before its rows
+}
+
+// lookedUp is how many files are looked up together.
+const lookedUp = 4096
+
+// identifyAll calls found with the index and the identity of each of some files. It takes them in the order in which a large set stores
+// them, so that it reads that list once, whatever the order of the files is.
+func identifyAll(set setName, stored storedSources, files []*File, found func(int, identity)) error {
+	order := make([]int, len(files))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(files[a].ID, files[b].ID) })
+	for some := range slices.Chunk(order, lookedUp) {
+		near := prefetched{storedSources: stored, isAsked: make(map[string]bool, len(some))}
+		for _, i := range some {
+			for _, spell := range spellings {
+				near.isAsked[set.state(spell(files[i]))] = true
+			}
+		}
+		var err error
+		near.known, err = stored.getAll(slices.Collect(maps.Keys(near.isAsked)))
+		if err != nil {
+			return err
+		}
+		for _, i := range some {
+			one, err := identify(set, near, files[i])
+			if err != nil {
+				return err
+			}
+			found(i, one)
+		}
+	}
+	return nil
+}
+
+// prefetched answers for some names without a lookup.
+type prefetched struct {
+	storedSources
+	isAsked map[string]bool
+	known   map[string]manifest.Source
+}
+
+func (p prefetched) get(name string) (manifest.Source, bool, error) {
+	if !p.isAsked[name] {
+		return p.storedSources.get(name)
+	}
+	s, isKnown := p.known[name]
+	return s, isKnown, nil
 }
 
 // identify tries the spellings of a file until it finds one that the set knows.

@@ -48,12 +48,12 @@ func (t *target) input(ctx context.Context, f *File, source string, isOfSeveral 
 		s.Source, s.Observer, s.Format.Warn = source, progress, warn
 		s.Name = f.Name
 		s.Grows = f.mayGrow(source, s.Format)
-		if f.piece != nil {
-			s.Name, s.Grows = f.piece.name(f.Name), true // so a row that is cut off is not rejected
-		}
 		s.IsBeingWritten = func() bool { return t.isBeingWritten(ctx, f, source) }
 		if isOfSeveral {
-			t.NameRejects(s.Name)
+			t.NameRejects(f.Name)
+		}
+		if f.piece != nil && err == nil {
+			t.readAsPiece(&s, f)
 		}
 		return in, s, err
 	}}

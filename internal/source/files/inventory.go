@@ -39,19 +39,19 @@ func takeInventory(set setName, stored storedSources, listing Found) (*inventory
 		return nil, err
 	}
 	inv.isIntact = inv.summary.covers(listing)
-	for i, f := range listing.Files {
-		if inv.isIntact && i < inv.summary.Count {
-			inv.records[i] = record{id: f.ID, wasRead: true, isUpToDate: true}
-			continue
-		}
-		found, err := identify(set, stored, f)
-		if err != nil {
-			return nil, err
-		}
-		inv.records[i] = recordOf(f, found)
-		inv.aliases = append(inv.aliases, found.aliases...)
+	covered := 0
+	if inv.isIntact {
+		covered = inv.summary.Count
 	}
-	return inv, nil
+	for i, f := range listing.Files[:covered] {
+		inv.records[i] = record{id: f.ID, wasRead: true, isUpToDate: true}
+	}
+	others := listing.Files[covered:]
+	err = identifyAll(set, stored, others, func(i int, found identity) {
+		inv.records[covered+i] = recordOf(others[i], found)
+		inv.aliases = append(inv.aliases, found.aliases...)
+	})
+	return inv, err
 }
 
 // recordOf compares a listed file with its stored state.

@@ -31,6 +31,9 @@ type columnLoss struct {
 	IsLost    bool `json:"lost,omitzero"`
 	IsMissing bool `json:"missing,omitzero"` // and not listed yet
 	Returns   int  `json:"returns,omitzero"` // how often a later file of changes had it again
+
+	// AwaitsSearch says that a backfill has found it missing. The search for its values waits until the rows are compacted.
+	AwaitsSearch bool `json:"awaits_search,omitzero"`
 }
 
 const optionalAfter = primarykey.OptionalAfter
@@ -105,19 +108,15 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 		return nil
 	}
 	if len(headings) == 0 && t.Result.Messages == 0 {
-		return nil
+		if awaits, err := awaitsSearch(ctx, t.Latest); !awaits || err != nil {
+			return err
+		}
 	}
-	stored, isStored, err := t.Latest.Source(ctx, lostColumns.Name())
+	listed, err := loadRecord(lostColumns, versionSources{ctx, t.Latest})
 	if err != nil {
 		return err
 	}
-	listed, err := lostColumns.Load(func(name string) (hidden.Item, bool, error) {
-		return hidden.Item{Name: name, Revision: stored.Lines, Text: stored.Origin}, isStored, nil
-	}, manifest.ErrUnsupported)
-	if err != nil {
-		return err
-	}
-	if hasOnlySparseRows && !isStored && !slices.ContainsFunc(headings, func(h heading) bool { return len(h.missing) > 0 }) {
+	if hasOnlySparseRows && listed.Revision == 0 && !slices.ContainsFunc(headings, func(h heading) bool { return len(h.missing) > 0 }) {
 		return nil
 	}
 	table, err := fileProbe{ctx, t}.topicColumns()
@@ -177,6 +176,15 @@ func (t *target) noteLostColumns(ctx context.Context, isExport bool) error {
 	return t.CommitState(ctx, manifest.Append{Sources: []manifest.Source{record}})
 }
 
+// awaitsSearch reports whether a backfill has left findEmptied to the next import.
+func awaitsSearch(ctx context.Context, m *manifest.Manifest) (bool, error) {
+	if m.Backfill.CommittedIn == 0 {
+		return false, nil
+	}
+	listed, err := loadRecord(lostColumns, versionSources{ctx, m})
+	return slices.ContainsFunc(listed.V.missing(), func(name string) bool { return listed.V[name].AwaitsSearch }), err
+}
+
 // findEmptied returns the missing columns in which no row has a value any more. It makes the rare ones optional.
 //
 // The oldest rows come first, and have the columns that files have stopped to send. So the search usually ends at its first row. A column
@@ -185,6 +193,14 @@ func (t *target) findEmptied(ctx context.Context, losses columnLosses) (emptied 
 	const rareAfter = 10_000 // rows
 	missing := losses.missing()
 	if len(missing) == 0 {
+		return nil, nil
+	}
+	for _, name := range missing {
+		loss := losses[name]
+		loss.AwaitsSearch = t.isStaged
+		losses[name] = loss
+	}
+	if t.isStaged {
 		return nil, nil
 	}
 	missing, err := t.columnsFromFiles(ctx, missing)

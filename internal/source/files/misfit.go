@@ -66,7 +66,7 @@ func hasColumn(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return colname.Same(other, name) })
 }
 
-// doubtMisfits raises a doubt if one of some new files does not continue the one before it. earlier has the files before them all. Errors
+// doubtMisfits raises a doubt if one of some new files does not continue the one before it. earlier has the last files before them all. Errors
 // are left to the import, which reads the same objects next.
 func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 	if t.Latest.IsEventTable() || t.Latest.Settings.Fold == manifest.FoldPartial || t.Format.Key == "" || t.Format.HasEvents() {
@@ -75,7 +75,7 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 	p := fileProbe{ctx, t}
 	table, _ := p.topicColumns()
 	last := table
-	if !last.tells() && len(earlier)+len(files) < 2 {
+	if !last.tells() && len(earlier)+len(files) < 2 && !t.isSplit {
 		return
 	}
 	for _, f := range t.filesToCompare(files) {
@@ -120,10 +120,12 @@ func (t *target) filesToCompare(files []*File) []*File {
 	return pickEvenly(files, most)
 }
 
+// earlierFiles is how many files before a new one are opened at most.
+const earlierFiles = 3
+
 // lastHeading returns the last heading of some files that tells anything, or else a fallback. It opens only a few.
 func (p fileProbe) lastHeading(files []*File, fallback heading) heading {
-	const most = 3
-	for _, f := range slices.Backward(files[max(0, len(files)-most):]) {
+	for _, f := range slices.Backward(files[max(0, len(files)-earlierFiles):]) {
 		if h, _ := p.columns(f); h.tells() {
 			return h
 		}

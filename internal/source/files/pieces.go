@@ -9,14 +9,19 @@ import (
 	"io"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // A file that is larger than a split is divided into pieces: Parquet between its row groups, and plain CSV and JSON lines between
-// two lines. Each piece is read as a file of its own, which has the header or the schema of the whole. cursor.JoinPieces makes one
-// cursor of theirs.
+// two lines. Each piece is read as a file of its own. cursor.JoinPieces makes one cursor of theirs.
+//
+// A reader decides much from the first rows of a text, such as its dialect, its width and whether it has a row of totals. So each later
+// piece begins with the head of the file, which has those rows. They are decoded again, and left out; see cursor.Piece.
 //
 // Only a reader that comes from the beginning can know that a line of CSV does not lie within quotes. So the plan chooses lines
 // at which the rows look right, and each piece proves the beginning of the next by ending with a whole row. If it does not,
@@ -28,20 +33,32 @@ type piece struct {
 	To   int64 `json:"to"`
 
 	IsOfGroups bool  `json:"groups,omitzero"`
-	HeadBytes  int64 `json:"head_bytes,omitzero"` // that come before the first row of the file
+	HeadBytes  int64 `json:"head_bytes,omitzero"` // of the file, that are read before the piece
 	HeadLines  int64 `json:"head_lines,omitzero"`
 	IsFirst    bool  `json:"first,omitzero"`
 	IsLast     bool  `json:"last,omitzero"`
 
-	// The file must still be the same.
-	Size  int64  `json:"size"`
-	Stamp uint64 `json:"stamp,string"`
-
 	bytes int64 // about
 }
 
-// divide returns about n pieces of a file that the topic has not begun, or none if it cannot be divided.
-func (t *target) divide(ctx context.Context, f *File, n int) ([]piece, error) {
+// readAsPiece changes the settings of a file to those of its piece.
+func (t *target) readAsPiece(s *ingest.Settings, f *File) {
+	s.Name = f.piece.name(f.Name)
+	s.Grows = true // so a row that is cut off is not rejected
+	if !f.piece.IsOfGroups {
+		s.Piece = cursor.Piece{HeadLines: f.piece.HeadLines, HasNext: !f.piece.IsLast}
+	}
+	raise := s.Format.Doubt
+	s.Format.Doubt = func(kind manifest.DoubtKind, reason string) {
+		if kind == manifest.DoubtInput {
+			t.hasJudgedRows.Store(true)
+		}
+		raise(kind, reason)
+	}
+}
+
+// piecesOf returns about n pieces of a file that the topic has not begun, or none if it cannot be divided.
+func (t *target) piecesOf(ctx context.Context, f *File, n int) ([]piece, error) {
 	in, settings, err := fileProbe{ctx, t}.open(f)
 	if errors.Is(err, format.ErrBadInput) {
 		return nil, nil // its task reports that
@@ -51,7 +68,7 @@ func (t *target) divide(ctx context.Context, f *File, n int) ([]piece, error) {
 	}
 	defer in.Close()
 	whole, isSeekable := in.(Seekable)
-	if !isSeekable || settings.Format.HasEvents() {
+	if !isSeekable || settings.Format.HasEvents() || settings.Format.MayHaveDecimalPoints { // any two rows may show these
 		return nil, nil
 	}
 	var list []piece
@@ -62,9 +79,6 @@ func (t *target) divide(ctx context.Context, f *File, n int) ([]piece, error) {
 	}
 	if err != nil || len(list) < 2 {
 		return nil, err
-	}
-	for i := range list {
-		list[i].Size, list[i].Stamp = f.Size, f.stamp
 	}
 	list[0].IsFirst, list[len(list)-1].IsLast = true, true
 	return list, nil
@@ -99,14 +113,21 @@ func divideGroups(file *io.SectionReader, n int) (list []piece, _ error) {
 type textFile struct {
 	*io.SectionReader
 	format format.Settings
-	head   []byte // all before its first row
+
+	head  []byte // its first rows, and all before them
+	start []byte // the head through its first good row
 }
 
-// windowBytes is how much of a text is looked at in one place.
-const windowBytes = 128 << 10
+const (
+	// windowBytes is how much of a text is looked at in one place.
+	windowBytes = 128 << 10
 
-func (f *textFile) window(at int64) ([]byte, error) {
-	window := make([]byte, min(windowBytes, f.Size()-at))
+	// headRows is how many rows any decision of a reader rests on. Of long rows, a head has as many as fit into maxHeadBytes.
+	headRows, maxHeadBytes = 1000, 4 << 20
+)
+
+func (f *textFile) window(at, size int64) ([]byte, error) {
+	window := make([]byte, min(size, f.Size()-at))
 	_, err := f.ReadAt(window, at)
 	return window, err
 }
@@ -115,13 +136,13 @@ func (f *textFile) divide(n int) (list []piece, _ error) {
 	if isPlain, err := f.readHead(); !isPlain || err != nil {
 		return nil, err
 	}
-	next := piece{HeadBytes: int64(len(f.head)), HeadLines: int64(bytes.Count(f.head, newline))}
-	next.From = next.HeadBytes
+	headBytes := int64(len(f.head))
+	var next piece
 	for i := 1; i <= n; i++ {
 		next.To = f.Size()
 		if i < n {
 			var err error
-			next.To, err = f.rowNear(max(next.From, f.Size()/int64(n)*int64(i)))
+			next.To, err = f.rowNear(max(next.From, headBytes, f.Size()/int64(n)*int64(i)))
 			if err != nil {
 				return nil, err
 			}
@@ -129,7 +150,7 @@ func (f *textFile) divide(n int) (list []piece, _ error) {
 		if next.To > next.From {
 			next.bytes = next.To - next.From
 			list = append(list, next)
-			next.From = next.To
+			next = piece{From: next.To, HeadBytes: headBytes, HeadLines: countLines(f.head)}
 		}
 	}
 	return list, nil
@@ -137,32 +158,63 @@ func (f *textFile) divide(n int) (list []piece, _ error) {
 
 var newline = []byte("\n")
 
-// readHead sets f.head. It reports false unless the file is text as it is stored, and ends with a whole line.
+func countLines(text []byte) int64 { return int64(bytes.Count(text, newline)) }
+
+func wholeLines(text []byte) []byte { return text[:bytes.LastIndexByte(text, '\n')+1] }
+
+// readHead sets f.head and f.start. It reports false unless the file is text as it is stored, and ends with a whole line.
 func (f *textFile) readHead() (isPlain bool, _ error) {
 	var last [1]byte
 	if _, err := f.ReadAt(last[:], f.Size()-1); err != nil || last[0] != '\n' {
 		return false, err
 	}
-	window, err := f.window(0)
-	if err != nil {
-		return false, err
+	for size := int64(windowBytes); ; size *= 2 {
+		window, err := f.window(0, size)
+		if err != nil {
+			return false, err
+		}
+		rows := f.findHead(wholeLines(window))
+		if rows >= headRows || size >= maxHeadBytes || size >= f.Size() {
+			return f.head != nil, nil
+		}
 	}
-	var first format.Record
-	f.read(window, func(rec *format.Record) bool {
-		first = format.Record{Line: rec.Line, Raw: bytes.Clone(bytes.TrimRight(rec.Raw, "\r\n"))}
-		return false
-	})
-	rest := window
-	for range first.Line - 1 - int64(bytes.Count(first.Raw, newline)) {
-		_, rest, _ = bytes.Cut(rest, newline)
-	}
-	f.head = window[:len(window)-len(rest)]
-	hasFirstRow := first.Line > 0 && bytes.HasPrefix(rest, first.Raw) && (len(first.Raw) > 0 || f.format.Name != format.CSV)
-	return hasFirstRow && f.beginsWithRows(rest), nil
 }
 
-// read calls use for the records of a text, until that returns false or a record is bad.
-func (f *textFile) read(text []byte, use func(*format.Record) bool) {
+// findHead ends the head with a good row that a text has just as it was read. So the text is neither compressed nor in UTF-16, and its
+// lines are those that the reader counts. It returns how many good rows the head has.
+func (f *textFile) findHead(text []byte) (headed int) {
+	f.head, f.start = nil, nil
+	var line int64
+	var begin, end, rows int // begin and end are those of the line
+	f.read(text, func(rec *format.Record, isGood bool) bool {
+		for ; line < rec.Line && end < len(text); line++ {
+			begin, end = end, end+bytes.IndexByte(text[end:], '\n')+1
+		}
+		if !isGood {
+			return true
+		}
+		rows++
+		isStored := len(rec.Raw) > 0 && bytes.HasSuffix(bytes.TrimRight(text[:end], "\r\n"), bytes.TrimRight(rec.Raw, "\r\n"))
+		if f.format.Name != format.CSV {
+			isStored = isObject(text[begin:end])
+		}
+		if isStored && line == rec.Line {
+			f.head, headed = text[:end], rows
+			if f.start == nil {
+				f.start = f.head
+			}
+		}
+		return headed < headRows
+	})
+	return headed
+}
+
+func isObject(line []byte) bool {
+	return bytes.HasPrefix(line, []byte("{")) && jsontext.Value(line).IsValid()
+}
+
+// read calls use for the records of a text, until that returns false or the text is wrong as a whole.
+func (f *textFile) read(text []byte, use func(_ *format.Record, isGood bool) bool) {
 	s := f.format
 	s.Findings, s.Warn, s.Doubt, s.Partial = new(mapping.Findings), nil, nil, true
 	records, err := format.Open(bytes.NewReader(text), s)
@@ -170,23 +222,33 @@ func (f *textFile) read(text []byte, use func(*format.Record) bool) {
 		return
 	}
 	defer records.Close()
-	for rec := new(format.Record); records.Next(rec) == nil && use(rec); {
+	for rec := new(format.Record); ; {
+		err := records.Next(rec)
+		if (err != nil && !errors.Is(err, format.ErrBadRecord)) || !use(rec, err == nil) {
+			return
+		}
 	}
 }
 
 // beginsWithRows reports whether the whole lines of a text begin with some good rows.
 func (f *textFile) beginsWithRows(text []byte) bool {
 	const enough = 8
-	text = text[:bytes.LastIndexByte(text, '\n')+1]
+	text = wholeLines(text)
 	first, _, _ := bytes.Cut(text, newline)
-	if len(bytes.TrimSpace(first)) == 0 || (f.format.Name != format.CSV && (first[0] != '{' || !jsontext.Value(first).IsValid())) {
+	if len(bytes.TrimSpace(first)) == 0 || (f.format.Name != format.CSV && !isObject(first)) {
 		return false
 	}
-	lines, rows := int64(bytes.Count(f.head, newline)+bytes.Count(text, newline)), 0
-	f.read(slices.Concat(f.head, text), func(rec *format.Record) bool {
-		rows++
-		if rec.Line == lines {
+	startLines := countLines(f.start)
+	lastLine, rows := startLines+countLines(text), 0
+	f.read(slices.Concat(f.start, text), func(rec *format.Record, isGood bool) bool {
+		switch {
+		case rec.Line <= startLines:
+		case !isGood:
+			return false
+		case rec.Line == lastLine:
 			rows = enough
+		default:
+			rows++
 		}
 		return rows < enough
 	})
@@ -197,7 +259,10 @@ func (f *textFile) beginsWithRows(text []byte) bool {
 // cursor has counted must be the last one of its piece.
 func (f *textFile) rowNear(at int64) (int64, error) {
 	const maxTries = 32
-	window, err := f.window(at)
+	if at >= f.Size() {
+		return 0, nil
+	}
+	window, err := f.window(at, windowBytes)
 	if err != nil {
 		return 0, err
 	}
@@ -218,16 +283,16 @@ func (f *textFile) endsRow(line []byte) bool {
 }
 
 // view returns the piece as a file.
-func (p *piece) view(whole io.ReaderAt) (*io.SectionReader, error) {
+func (p *piece) view(whole io.ReaderAt, size int64) (*io.SectionReader, error) {
 	if !p.IsOfGroups {
 		return concatenated(io.NewSectionReader(whole, 0, p.HeadBytes), io.NewSectionReader(whole, p.From, p.To-p.From)), nil
 	}
-	footer, err := parquetrows.ReadFooter(whole, p.Size)
+	footer, err := parquetrows.ReadFooter(whole, size)
 	if err != nil {
 		return nil, err
 	}
 	excerpt, err := footer.Excerpt(int(p.From), int(p.To))
-	return concatenated(io.NewSectionReader(whole, 0, p.Size), io.NewSectionReader(bytes.NewReader(excerpt), 0, int64(len(excerpt)))), err
+	return concatenated(io.NewSectionReader(whole, 0, size), io.NewSectionReader(bytes.NewReader(excerpt), 0, int64(len(excerpt)))), err
 }
 
 // name returns the name of the piece of a file, for messages that count its lines.
@@ -238,7 +303,7 @@ func (p *piece) name(file string) string {
 	case p.IsOfGroups:
 		return fmt.Sprintf("%s from row group %d on", file, p.From)
 	}
-	return fmt.Sprintf("%s from byte %d on", file, p.From)
+	return fmt.Sprintf("%s from byte %d on (as line %d)", file, p.From, p.HeadLines+1)
 }
 
 func concatenated(first, second *io.SectionReader) *io.SectionReader {

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -256,15 +257,24 @@ func (p *planner) findPending() (pending []*step, _ error) {
 	for i, f := range p.listing {
 		s := &p.steps[i]
 		*s = step{file: f, action: skipFile, record: p.inv.records[i]}
-		if s.isUpToDate {
-			continue
+		if !s.isUpToDate {
+			s.action = addFile
+			pending = append(pending, s)
 		}
-		counted, _, err := p.inv.stored.get(p.set.cursor(s.id))
+	}
+	byID := slices.SortedFunc(slices.Values(pending), func(a, b *step) int { return strings.Compare(a.id, b.id) })
+	for some := range slices.Chunk(byID, lookedUp) {
+		names := make([]string, len(some))
+		for i, s := range some {
+			names[i] = p.set.cursor(s.id)
+		}
+		cursors, err := p.inv.stored.getAll(names)
 		if err != nil {
 			return nil, err
 		}
-		s.action, s.lines = addFile, counted.Lines
-		pending = append(pending, s)
+		for i, s := range some {
+			s.lines = cursors[names[i]].Lines
+		}
 	}
 	return pending, nil
 }

@@ -65,6 +65,16 @@ func (s *testSources) get(name string) (manifest.Source, bool, error) {
 	return item, isKnown, nil
 }
 
+func (s *testSources) getAll(names []string) (map[string]manifest.Source, error) {
+	known := make(map[string]manifest.Source)
+	for _, name := range names {
+		if item, isKnown, _ := s.get(name); isKnown {
+			known[name] = item
+		}
+	}
+	return known, nil
+}
+
 func (s *testSources) scan(string) iter.Seq2[manifest.Source, error] {
 	s.scans++
 	return func(yield func(manifest.Source, error) bool) {

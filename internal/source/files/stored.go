@@ -111,6 +111,9 @@ func (n note) String() string {
 type storedSources interface {
 	get(name string) (_ manifest.Source, isKnown bool, _ error)
 
+	// getAll returns the known ones of any number of names.
+	getAll(names []string) (map[string]manifest.Source, error)
+
 	// scan yields the sources whose names begin with a prefix, and may yield others.
 	scan(prefix string) iter.Seq2[manifest.Source, error]
 }
@@ -126,6 +129,10 @@ func (v versionSources) get(name string) (manifest.Source, bool, error) {
 		return manifest.Source{}, false, err
 	}
 	return v.version.Source(v.ctx, name)
+}
+
+func (v versionSources) getAll(names []string) (map[string]manifest.Source, error) {
+	return v.version.SourcesNamed(v.ctx, names)
 }
 
 func (v versionSources) scan(prefix string) iter.Seq2[manifest.Source, error] {

@@ -27,12 +27,9 @@ func (p *progress) sweep(ctx context.Context, edit *manifest.Append) error {
 	set, stored, now := p.plan.set, versionSources{ctx, p.Latest}, p.Topic.Now()
 	p.summary.SweptAt = now
 	listed, rewritten := make(map[string]bool), make(map[string]bool)
-	for _, f := range p.listing.Files {
-		found, err := identify(set, stored, f)
-		if err != nil {
-			return err
-		}
-		listed[set.state(found.id)] = true
+	err := identifyAll(set, stored, p.listing.Files, func(_ int, found identity) { listed[set.state(found.id)] = true })
+	if err != nil {
+		return err
 	}
 	for _, state := range edit.Sources {
 		rewritten[state.Name] = true

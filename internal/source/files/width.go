@@ -1,5 +1,7 @@
 package files
 
+import "cmp"
+
 // CSV files of DMS have no header by default. After ADD COLUMN, the older files lack some of the columns that the options
 // name: those that the topic was not read with before, or else the last ones.
 // After DROP COLUMN the newer files lack one, too, but it can be any, and their cells would get wrong names. So a file may
@@ -29,6 +31,7 @@ func (t *target) mayBeNarrow(f *File) func(columns int) bool {
 			least, t.leastWidths[f.ID] = t.width, t.width
 		}
 		t.width = max(t.width, columns)
+		t.leastWidth = min(cmp.Or(t.leastWidth, columns), columns)
 		return columns >= least
 	}
 }

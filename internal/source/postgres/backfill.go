@@ -3,6 +3,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
@@ -41,45 +42,74 @@ type pageRange struct {
 // pageBits is how far the page is shifted in the id of a row.
 const pageBits = 16
 
-// OpenSplits implements source.Splitter.
-func (t *table) OpenSplits(_ context.Context, to *source.Import) (source.Splits, error) {
+// checkEmpty returns an error unless the topic of an import has nothing of the table.
+func (t *table) checkEmpty(to *source.Import) error {
 	if !to.Latest.Last.IsNone() || len(to.Latest.Points) > 0 {
-		return nil, source.Usagef("the topic has begun to read %s, and only a first snapshot can be a backfill", t.definition.Name).
+		return source.Usagef("the topic has begun to read %s, and only a first snapshot can be a backfill", t.definition.Name).
 			WithHint("let `compact sync` go on, or delete the topic")
 	}
-	return splits{t}, nil
+	return nil
 }
 
-// splits is the source.Splits of a table.
-type splits struct{ *table }
-
-// Divide stores the cursor with which the backfill begins. The feed must have been read.
-func (t splits) Divide(ctx context.Context, to *source.Import, tasks int) ([]source.Split, error) {
+// Divide implements source.Splitter. It stores the cursor with which the backfill begins. The feed must have been read.
+func (t *table) Divide(ctx context.Context, to *source.Import, tasks int) (source.Division, error) {
+	if err := t.checkEmpty(to); err != nil {
+		return source.Division{}, err
+	}
 	_, drop, err := t.beginImport(ctx, to)
 	if err := cmp.Or(err, t.feed.snapshotErr); err != nil {
-		return nil, err
+		return source.Division{}, err
 	}
 	if !t.feed.canCopy() {
-		return nil, errors.New("the time was too short to read the changes of the slot")
+		return source.Division{}, errors.New("the time was too short to read the changes of the slot")
 	}
 	return t.divide(ctx, to, t.feed.window.plan(state{}, t.current).next, drop, tasks)
 }
 
 // divide is Divide for the cursor of an empty topic.
-func (t splits) divide(ctx context.Context, to *source.Import, cursor manifest.Postgres, drop []string, tasks int) ([]source.Split, error) {
+func (t *table) divide(ctx context.Context, to *source.Import, cursor manifest.Postgres, drop []string, tasks int) (d source.Division, _ error) {
 	cursor.Turn, cursor.Dropped = t.loaded.turn()+1, t.numbersOf(drop)
 	cursor.EventTime = segments.MillisOf(t.feed.snapshot.Time)
 	if _, err := to.Topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Postgres: &cursor}}); err != nil {
-		return nil, err
+		return d, err
 	}
 	for _, note := range cursor.Table.Notes {
 		to.Env.Log.Warn(note, "topic", t.Topic)
 	}
 	sizes, err := t.partSizes(ctx)
 	if err != nil {
-		return nil, classify(err)
+		return d, classify(err)
 	}
-	return dividePages(sizes, tasks)
+	free, err := t.freeConnections(ctx)
+	if err != nil {
+		return d, classify(err)
+	}
+	d.MaxTasks = max(1, free/2/taskConnections) // the other half is for the application
+	for _, part := range sizes {
+		d.Rows += part.Rows
+	}
+	d.Splits, err = dividePages(sizes, min(tasks, d.MaxTasks))
+	return d, err
+}
+
+// taskConnections is how many an import task has: one for the catalog, and one for the scan.
+const taskConnections = 2
+
+// freeConnections returns how many more connections the server, the database and the role allow now.
+func (t *table) freeConnections(ctx context.Context) (int, error) {
+	rows, err := server.Select[struct{ Free int }](ctx, t.feed.conn, `
+		with others as (select datname, usename from pg_stat_activity where datname is not null and pid <> pg_backend_pid())
+		select least(
+			current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+				- coalesce(current_setting('reserved_connections', true)::int, 0) - (select count(*) from others),
+			(select nullif(datconnlimit, -1) - (select count(*) from others where others.datname = d.datname)
+				from pg_database d where d.datname = current_database()),
+			(select nullif(rolconnlimit, -1) - (select count(*) from others where usename = rolname)
+				from pg_roles where rolname = session_user)) as free`)
+	if err != nil {
+		return 0, err
+	}
+	return rows[0].Free, nil
 }
 
 // partSize is the size of a part's file.
@@ -87,6 +117,7 @@ type partSize struct {
 	ID        string `json:"-"`
 	Pages     uint64
 	PageBytes int64
+	Rows      int64 // as the statistics have them; 0: unknown
 }
 
 func (t *table) partSizes(ctx context.Context) ([]partSize, error) {
@@ -95,7 +126,8 @@ func (t *table) partSizes(ctx context.Context) ([]partSize, error) {
 		oids = append(oids, part.OID)
 	}
 	sizes, err := server.Select[partSize](ctx, t.feed.conn, `
-		select coalesce(pg_relation_size(part), 0) / bytes as pages, bytes as pageBytes
+		select coalesce(pg_relation_size(part), 0) / bytes as pages, bytes as pageBytes,
+			coalesce((select greatest(reltuples, 0)::int8 from pg_class where oid = part), 0) as rows
 		from unnest($1::oid[]) with ordinality parts (part, place), cast(current_setting('block_size') as int8) bytes order by place`, server.Array(oids))
 	for i := range sizes {
 		sizes[i].ID = t.definition.Parts[i].ID
@@ -141,9 +173,17 @@ func dividePages(parts []partSize, tasks int) (list []source.Split, _ error) {
 	return list, err
 }
 
-// Import copies the pages of a split. It needs no Read of the feed.
-func (t splits) Import(ctx context.Context, to *source.Import, s source.Split) error {
-	r := &splitImporter{importer: importer{table: t.table, to: to, isSplit: true, scans: t.feed.scansOf(t.definition)}}
+// ImportSplit implements source.Splitter. It needs no Read of the feed.
+func (t *table) ImportSplit(ctx context.Context, to *source.Import, s source.Split) (jsontext.Value, error) {
+	return nil, t.copySplit(ctx, to, s)
+}
+
+// copySplit copies the pages of a split.
+func (t *table) copySplit(ctx context.Context, to *source.Import, s source.Split) error {
+	if err := t.checkEmpty(to); err != nil {
+		return err
+	}
+	r := &splitImporter{importer: importer{table: t, to: to, isSplit: true, scans: t.feed.scansOf(t.definition)}}
 	defer r.scans.release()
 	if err := json.Unmarshal(s.What, &r.ranges); err != nil {
 		return err

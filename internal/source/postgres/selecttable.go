@@ -1,7 +1,9 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"slices"
@@ -145,41 +147,42 @@ func (t *selectedTable) errBehind(c *manifest.Postgres) error {
 	return fmt.Errorf("%w until it has caught up: it is at %s, and the topic at %s", failure.ErrBlocked, t.group.point.End, c.Position)
 }
 
-// OpenSplits implements source.Splitter.
-func (t *selectedTable) OpenSplits(ctx context.Context, to *source.Import) (source.Splits, error) {
-	if t.definition.LacksRowIDs || t.definition.HasGivenKey {
-		return nil, source.Usagef("one query has to read all of %s, so it cannot be backfilled", t.definition.Name).WithHint("`compact sync` reads it")
+// Divide implements source.Splitter. Together the splits are a first pass that spans snapshots.
+func (t *selectedTable) Divide(ctx context.Context, to *source.Import, tasks int) (source.Division, error) {
+	if err := cmp.Or(t.checkDivisible(), t.checkEmpty(to)); err != nil {
+		return source.Division{}, err
 	}
-	if _, err := t.table.OpenSplits(ctx, to); err != nil {
-		return nil, err
-	}
-	return selectSplits{t}, nil
-}
-
-// selectSplits is the source.Splits of a table. Together they are a first pass that spans snapshots.
-type selectSplits struct{ *selectedTable }
-
-func (t selectSplits) Divide(ctx context.Context, to *source.Import, tasks int) ([]source.Split, error) {
 	_, drop, err := t.beginImport(ctx, to)
 	if err != nil {
-		return nil, err
+		return source.Division{}, err
 	}
 	p := t.plan(state{})
 	p.selection.IsSpanning = true
 	p.selection.storeIn(&p.next)
-	return splits{t.table}.divide(ctx, to, p.next, drop, tasks)
+	return t.divide(ctx, to, p.next, drop, tasks)
 }
 
-func (t selectSplits) Import(ctx context.Context, to *source.Import, s source.Split) error {
+func (t *selectedTable) checkDivisible() error {
+	if t.definition.LacksRowIDs || t.definition.HasGivenKey {
+		return source.Usagef("one query has to read all of %s, so it cannot be backfilled", t.definition.Name).WithHint("`compact sync` reads it")
+	}
+	return nil
+}
+
+// ImportSplit implements source.Splitter.
+func (t *selectedTable) ImportSplit(ctx context.Context, to *source.Import, s source.Split) (jsontext.Value, error) {
+	if err := t.checkDivisible(); err != nil {
+		return nil, err
+	}
 	if t.feed.snapshot == nil { // or a cycle has read the group, and its other tables need that snapshot
 		if err := t.group.takePoint(ctx); err != nil {
-			return classify(err)
+			return nil, classify(err)
 		}
 		defer func() { _ = t.group.releasePoint(ctx) }() // the next use of the connection meets the same fault
 	}
 	planned := to.Latest.Postgres
 	if t.group.point.End < planned.Position && selectionOf(planned).Snapshot != t.group.point.Time.UnixMicro() {
-		return t.errBehind(planned)
+		return nil, t.errBehind(planned)
 	}
-	return splits{t.table}.Import(ctx, to, s)
+	return nil, t.copySplit(ctx, to, s)
 }

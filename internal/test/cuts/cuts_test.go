@@ -1,5 +1,5 @@
 // Package cuts_test checks one property for every source and format: the result of a sync depends on its input, and not on how that
-// input was cut into cycles, files, batches or segments, nor on where a cycle was killed.
+// input was cut into cycles, files, batches, segments or the splits of a backfill, nor on where a cycle was killed.
 //
 // Each seed makes one input, and imports it in several ways. The reference gets one cycle for each record, so no import can use what it
 // has seen of another record. All other ways must give the same rows, log, doubts and refusal.
@@ -63,8 +63,11 @@ type outcome struct {
 	rows, log []string
 	doubts    []manifest.DoubtKind
 	isRefused bool
+	hasFiles  bool // as its source
 
 	reasons []string // of the doubts and the refusal; they name files and lines, so they are not compared
+
+	details []string // the types of the columns and the rejects, which depend on the files and the cycles
 }
 
 // way is one way to cut an input.
@@ -73,6 +76,7 @@ type way struct {
 	ends     []int // of the steps that are followed by a cycle
 	settings []string
 	kills    bool
+	tasks    int // of a backfill that comes before the last cycle, or 0
 }
 
 func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
@@ -123,6 +127,9 @@ func check(t *testing.T, r *rand.Rand, in input) {
 				in.options, in.settings, strings.Join(in.story, "\n"), want, want.reasons, w.name, got, got.reasons)
 		}
 	}
+	if want.hasFiles {
+		checkBackfill(t, r, in)
+	}
 }
 
 func (o outcome) String() string {
@@ -144,6 +151,9 @@ func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
 	for _, end := range cut.ends {
 		take(done, end)
 		done = end
+		if cut.tasks > 0 && end == in.steps {
+			w.backfill(cut.tasks)
+		}
 		if cut.kills {
 			w.kill(r.Int64N(40))
 		}
@@ -155,7 +165,7 @@ func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
 	err := w.cycle()
 
 	o := w.outcome(in.column)
-	o.isRefused = err != nil
+	o.isRefused, o.hasFiles = err != nil, strings.Contains(from, "s3://")
 	if o.isRefused {
 		o.reasons = append(o.reasons, err.Error())
 	}
@@ -218,6 +228,7 @@ func (w *world) outcome(column string) (o outcome) {
 		o.doubts, o.reasons = append(o.doubts, d.Kind), append(o.reasons, d.Reason)
 	}
 	slices.Sort(o.doubts)
+	o.details = w.details(m)
 	for message, err := range source.Read(w.Context(), topic, readerlib.Options{}) {
 		w.Must(err)
 		o.log = append(o.log, textOf(&message, true))

@@ -123,6 +123,15 @@ func TestPostgresBackfills(t *testing.T) {
 			r := d.backfill(1, func(step int) { d.sql(fmt.Sprintf("insert into t values (%d)", -step)) })
 			d.Equal("the health", []any{r.Health, r.Doubts[0].Kind}, []any{"suspect", manifest.DoubtLogGap})
 		},
+		"half of the free connections stay free": func(d *database) {
+			d.createLarge("primary key")
+			d.sql("do $$ begin execute format('alter database %I connection limit 12', current_database()); end $$")
+			p := d.Plan("public.t", 8)
+			d.Equal("the tasks that import, and their splits", []any{p.Importers, p.Splits}, []any{2, 2})
+			d.Tasks("public.t", p, 0, 1, 2, 3)
+			d.Commit("public.t", p)
+			d.matches("t", "select * from t")
+		},
 		"only a first snapshot": func(d *database) {
 			d.begin()
 			d.sql("insert into t values (4)")
