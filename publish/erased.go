@@ -67,7 +67,9 @@ func (a *announcement) noteWrite(err error) {
 // end withdraws the announcement, unless erased rows can still turn up. A collection deletes one that stays.
 func (a *announcement) end(ctx context.Context) {
 	if a.made != nil && !a.needsPurge && !a.isInDoubt.Load() {
-		_ = a.topic.EndPublishing(staged.With(context.WithoutCancel(ctx)), *a.made)
+		ctx, cancel := cleanupContext(ctx)
+		defer cancel()
+		_ = a.topic.EndPublishing(staged.With(ctx), *a.made)
 	}
 }
 

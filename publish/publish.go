@@ -488,8 +488,18 @@ func (r *run) discard(ctx context.Context) {
 	if r.committed {
 		return
 	}
-	ctx = context.WithoutCancel(ctx)
 	for _, key := range r.put {
-		_ = r.objects.Delete(ctx, key)
+		limited, cancel := cleanupContext(ctx)
+		err := r.objects.Delete(limited, key)
+		cancel()
+		if errors.Is(err, context.DeadlineExceeded) {
+			return
+		}
 	}
+}
+
+// cleanupContext returns the context for one request that is also sent after ctx has ended. Without its deadline, a store
+// that throttles could hold a job for minutes after the job's own deadline or a signal.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 }

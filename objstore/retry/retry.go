@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/throttle"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -26,6 +27,8 @@ type Pause func(ctx context.Context, n int) error
 type Store struct {
 	next  objstore.Store
 	pause Pause
+
+	outlastsThrottling bool // false if the caller's Pause decides about all tries
 }
 
 var _ objstore.Store = (*Store)(nil)
@@ -33,9 +36,13 @@ var _ objstore.Store = (*Store)(nil)
 // New wraps next. If pause is nil, a call is tried for about ten seconds. That is
 // longer than a server takes to restart, and short enough to notice an outage. A
 // call that is too slow each time (objstore.ErrSlow) is tried three times.
+//
+// Tries that a bucket throttles do not count towards the ten seconds. They are repeated
+// until the deadline of the context. Without a deadline, they are repeated until the
+// bucket has accepted no request for five minutes.
 func New(next objstore.Store, pause Pause) *Store {
 	if pause == nil {
-		pause = tenSeconds
+		return &Store{next: next, pause: tenSeconds, outlastsThrottling: true}
 	}
 	return &Store{next: next, pause: pause}
 }
@@ -76,7 +83,8 @@ func known(err error) bool {
 // until makes call until its outcome is known or pause ends the tries. It also
 // returns the error of the first try whose outcome is unknown, if there was one.
 func (s *Store) until(ctx context.Context, call func() error) (err, unknown error) {
-	for n := 1; ; n++ {
+	var made tries
+	for {
 		err = call()
 		if known(err) {
 			return err, unknown
@@ -84,7 +92,7 @@ func (s *Store) until(ctx context.Context, call func() error) (err, unknown erro
 		if unknown == nil {
 			unknown = err
 		}
-		if err := s.wait(ctx, n, err); err != nil {
+		if err := s.wait(ctx, &made, err); err != nil {
 			return err, unknown
 		}
 	}
@@ -93,9 +101,30 @@ func (s *Store) until(ctx context.Context, call func() error) (err, unknown erro
 // maxSlow is how often a call is tried that takes minutes each time.
 const maxSlow = 3
 
+// tries counts the failed tries of one call.
+type tries struct {
+	failed    int
+	throttled throttle.Backoff
+}
+
 // wait returns nil when it is time for another try, and otherwise the error to
 // return to the caller.
-func (s *Store) wait(ctx context.Context, n int, err error) error {
+func (s *Store) wait(ctx context.Context, made *tries, err error) error {
+	if refusal, isThrottled := errors.AsType[*throttle.Refusal](err); isThrottled && s.outlastsThrottling {
+		err = made.throttled.Wait(ctx, refusal)
+		if err == nil {
+			return nil
+		}
+	}
+	if _, hasGivenUp := errors.AsType[*throttle.GaveUp](err); hasGivenUp { // here, or inside an upload
+		if ctx.Err() != nil {
+			return err
+		}
+		return unreachable{err}
+	}
+
+	made.failed++
+	n := made.failed
 	end := ctx.Err()
 	if end == nil && n >= maxSlow && errors.Is(err, objstore.ErrSlow) {
 		end = errors.New("gave up")
@@ -113,6 +142,11 @@ func (s *Store) wait(ctx context.Context, n int, err error) error {
 	}
 	return fmt.Errorf("%w: %w (%w after %d tries)", ErrUnreachable, err, end, n)
 }
+
+// unreachable is an ErrUnreachable with the text and the hint of its cause.
+type unreachable struct{ error }
+
+func (u unreachable) Unwrap() []error { return []error{u.error, ErrUnreachable} }
 
 func (s *Store) Get(ctx context.Context, key string, max int64) (b []byte, err error) {
 	err, _ = s.until(ctx, func() error {
@@ -132,7 +166,8 @@ func (s *Store) ReadAt(ctx context.Context, key string, p []byte, off int64) err
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Entry, error] {
 	return func(yield func(objstore.Entry, error) bool) {
 		last := after
-		for n := 1; ; n++ {
+		var made tries
+		for {
 			var failure error
 			for e, err := range s.next.List(ctx, prefix, last) {
 				if err != nil {
@@ -142,13 +177,13 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 				if !yield(e, nil) {
 					return
 				}
-				last, n = e.Key, 1
+				last, made = e.Key, tries{}
 			}
 			if failure == nil {
 				return
 			}
 			if !known(failure) {
-				failure = s.wait(ctx, n, failure)
+				failure = s.wait(ctx, &made, failure)
 			}
 			if failure != nil {
 				yield(objstore.Entry{}, failure)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/store/throttle"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -130,6 +131,7 @@ func (s *Session) begin(cc *cli.Context, c *Command) error {
 	if err != nil {
 		return err
 	}
+	throttle.WarnTo(s.Log.Warn)
 	if !c.NoStore {
 		if _, err := s.StoreAddress(cc.Context); err != nil {
 			return err

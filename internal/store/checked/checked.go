@@ -17,7 +17,7 @@ import (
 )
 
 // Open opens the store at a URL, as package open does. getenv looks up the variables with
-// credentials and settings. Requests are repeated for about ten seconds. A
+// credentials and settings. Requests are repeated for about ten seconds, or for as long as they are throttled. A
 // bucket is tested before its first topic is created, which takes ten requests: a topic
 // would lose messages in a store that ignores the conditions of commits. The same holds for the first commit of a table at the URL.
 func Open(ctx context.Context, url string, getenv func(string) string) (objstore.Store, error) {

@@ -2,10 +2,14 @@
 // knows what the requests of such a service promise and what its answers mean; a
 // Client sends them. So the contract of objstore.Store is implemented once for all
 // client libraries.
+//
+// A call that the service throttles returns a *throttle.Refusal, and package retry makes it again. The store itself repeats only
+// what that package cannot: the requests inside a multipart upload, and the calls that are not part of objstore.Store.
 package bucket
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -15,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/throttle"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -71,18 +76,18 @@ type Part struct{ ETag, Checksum string }
 
 // Store is an objstore.Store in a bucket.
 type Store struct {
-	client Client
-	bucket string
-	base   string // the beginning of every key: "" or a prefix and "/"
-	slots  chan struct{}
-	tags   *sync.Map // of listed objects, by key; nil unless the store is Foreign
+	client  Client
+	bucket  string
+	base    string // the beginning of every key: "" or a prefix and "/"
+	limiter *throttle.Limiter
+	tags    *sync.Map // of listed objects, by key; nil unless the store is Foreign
 }
 
 var _ objstore.Uploader = (*Store)(nil)
 
 // New returns the store of the keys under prefix, which may be empty.
 func New(client Client, bucket, prefix string) (*Store, error) {
-	s := &Store{client: client, bucket: bucket, slots: make(chan struct{}, maxRequests)}
+	s := &Store{client: client, bucket: bucket, limiter: throttle.NewLimiter("bucket "+bucket, maxRequests)}
 	if prefix != "" {
 		if err := objstore.CheckKey(prefix); err != nil {
 			return nil, objstore.Failed("use prefix", prefix, err)
@@ -100,7 +105,7 @@ func check(ctx context.Context, key string) error {
 }
 
 const (
-	maxRequests = 16 // at the same time
+	maxRequests = 16 // at the same time, unless the service throttles
 
 	// patience is how long a request may take for its next progressBytes. A service,
 	// or a proxy in front of it, can stop in the middle of an answer or send a byte a
@@ -109,15 +114,14 @@ const (
 	progressBytes = 256 << 10
 )
 
-// request calls do while fewer than maxRequests are under way.
+// request calls do once, when the limiter allows another request.
 func (s *Store) request(ctx context.Context, do func(context.Context, *progress) error) error {
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-		return within(ctx, do)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return s.limiter.Do(ctx, func() error { return s.markThrottling(within(ctx, do)) })
+}
+
+// insist is request, but calls do again while the service throttles it.
+func (s *Store) insist(ctx context.Context, do func(context.Context, *progress) error) error {
+	return throttle.Repeat(ctx, func() error { return s.request(ctx, do) })
 }
 
 // within calls do and cancels its context when it makes no progress. Then the error
@@ -171,7 +175,7 @@ const (
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 	err := check(ctx, key)
 	if err == nil && body.Size() > maxSinglePut {
-		err = s.putInParts(ctx, s.base+key, body)
+		err = s.putInParts(ctx, key, body)
 	} else if err == nil {
 		err = s.request(ctx, func(ctx context.Context, p *progress) error {
 			return s.client.Put(ctx, s.base+key, io.NewSectionReader(sent{body, p}, 0, body.Size()))
@@ -180,10 +184,11 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 	return objstore.Failed("put", key, s.writeOutcome(err))
 }
 
+// putInParts repeats a throttled part or Complete alone. It returns a throttled Begin to the caller, who loses nothing by starting again.
 func (s *Store) putInParts(ctx context.Context, key string, body objstore.Body) error {
-	up := Upload{Key: key}
+	up := Upload{Key: s.base + key}
 	err := s.request(ctx, func(ctx context.Context, _ *progress) (err error) {
-		up.ID, err = s.client.Begin(ctx, key)
+		up.ID, err = s.client.Begin(ctx, up.Key)
 		return err
 	})
 	if err != nil {
@@ -191,9 +196,7 @@ func (s *Store) putInParts(ctx context.Context, key string, body objstore.Body) 
 	}
 	parts, err := s.putParts(ctx, up, body)
 	if err == nil {
-		err = s.request(ctx, func(ctx context.Context, _ *progress) error {
-			return s.client.Complete(ctx, up, parts)
-		})
+		err = s.complete(ctx, up, parts, func() (bool, error) { return objstore.Same(ctx, insistent{s}, key, body) })
 	}
 	if err != nil {
 		// The parts take space that is paid for, so they are deleted also, and
@@ -203,9 +206,42 @@ func (s *Store) putInParts(ctx context.Context, key string, body objstore.Body) 
 		// Complete finds no upload.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortLimit)
 		defer cancel()
-		_ = s.client.Abort(ctx, up)
+		_ = throttle.Repeat(ctx, func() error { return s.markThrottling(s.client.Abort(ctx, up)) }) // no time to wait for a slot
 	}
 	return err
+}
+
+// complete creates the object. A throttled try may have done so, and then a later try finds that object or no upload. So the
+// failure of a later try is no outcome: above all, ErrExists would claim that the object is another writer's. isSame settles that
+// by comparing the object with the body, which costs less than another upload.
+func (s *Store) complete(ctx context.Context, up Upload, parts []Part, isSame func() (bool, error)) error {
+	tries := 0
+	err := s.insist(ctx, func(ctx context.Context, _ *progress) error {
+		tries++
+		return s.client.Complete(ctx, up, parts)
+	})
+	outcome := s.writeOutcome(err)
+	mayExist := errors.Is(outcome, objstore.ErrExists) || s.client.Refusal(err).noSuchKey()
+	if tries == 1 || (!mayExist && !objstore.IsOutcome(outcome)) {
+		return err
+	}
+	if mayExist {
+		same, readErr := isSame()
+		switch {
+		case readErr == nil && same:
+			return nil
+		case readErr == nil:
+			return objstore.ErrExists
+		}
+	}
+	return fmt.Errorf("outcome unknown: the request to complete the upload was throttled (a later try: %v)", err)
+}
+
+// insistent is a Store whose ReadAt is repeated while it is throttled.
+type insistent struct{ *Store }
+
+func (s insistent) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
+	return throttle.Repeat(ctx, func() error { return s.Store.ReadAt(ctx, key, p, off) })
 }
 
 func (s *Store) putParts(ctx context.Context, up Upload, body objstore.Body) ([]Part, error) {
@@ -216,7 +252,7 @@ func (s *Store) putParts(ctx context.Context, up Upload, body objstore.Body) ([]
 	for i := range parts {
 		off := int64(i) * size
 		g.Go(func() error {
-			return s.request(ctx, func(ctx context.Context, p *progress) (err error) {
+			return s.insist(ctx, func(ctx context.Context, p *progress) (err error) {
 				part := io.NewSectionReader(sent{body, p}, off, min(size, body.Size()-off))
 				parts[i], err = s.client.PutPart(ctx, up, i+1, part)
 				return err

@@ -135,8 +135,8 @@ func (s *Store) list(ctx context.Context, prefix, after string, yield func(objst
 	if !ok {
 		return nil
 	}
-	return within(ctx, func(ctx context.Context, p *progress) error {
-		last := ""
+	err := within(ctx, func(ctx context.Context, p *progress) error {
+		last, isFirst := "", true
 		for e, err := range s.client.List(ctx, s.base+prefix, start) {
 			if err != nil {
 				return err
@@ -152,6 +152,10 @@ func (s *Store) list(ctx context.Context, prefix, after string, yield func(objst
 			if key <= after {
 				continue
 			}
+			if isFirst { // the service has accepted a request, even if it refuses the next page
+				s.limiter.Observe(nil)
+				isFirst = false
+			}
 			e.Key = key
 			s.noteTag(&e)
 			p.timer.Stop()
@@ -162,6 +166,11 @@ func (s *Store) list(ctx context.Context, prefix, after string, yield func(objst
 		}
 		return ctx.Err() // clients may end a listing without an error
 	})
+	err = s.markThrottling(err)
+	if ctx.Err() == nil {
+		s.limiter.Observe(err)
+	}
+	return err
 }
 
 // key returns the store's key of a listed one. The bucket can have objects that are
@@ -200,7 +209,8 @@ func (s *Store) startAfter(prefix, after string) (start string, ok bool) {
 func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[objstore.Upload, error] {
 	return func(yield func(objstore.Upload, error) bool) {
 		var found []objstore.Upload
-		err := s.request(ctx, func(ctx context.Context, _ *progress) error {
+		err := s.insist(ctx, func(ctx context.Context, _ *progress) error {
+			found = nil
 			for up, err := range s.client.Uploads(ctx, s.base+prefix) {
 				if err != nil {
 					return err
@@ -223,7 +233,7 @@ func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[objstore.U
 }
 
 func (s *Store) Abort(ctx context.Context, u objstore.Upload) error {
-	err := s.request(ctx, func(ctx context.Context, _ *progress) error {
+	err := s.insist(ctx, func(ctx context.Context, _ *progress) error {
 		return s.client.Abort(ctx, Upload{Key: s.base + u.Key, ID: u.ID})
 	})
 	if err == nil || s.client.Refusal(err).Status == http.StatusNotFound {
@@ -234,7 +244,7 @@ func (s *Store) Abort(ctx context.Context, u objstore.Upload) error {
 
 // KeepsDeleted implements objstore.Versioned.
 func (s *Store) KeepsDeleted(ctx context.Context) (keeps bool, err error) {
-	err = s.request(ctx, func(ctx context.Context, _ *progress) (err error) {
+	err = s.insist(ctx, func(ctx context.Context, _ *progress) (err error) {
 		keeps, err = s.client.IsVersioned(ctx)
 		return err
 	})

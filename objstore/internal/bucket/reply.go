@@ -17,11 +17,18 @@ import (
 // missing objects need.
 type Replies struct{ http.RoundTripper }
 
-// RoundTrip returns objstore.ErrNoStore if the reply is none of an S3 service.
+// RoundTrip returns objstore.ErrNoStore if the reply is none of an S3 service, and a *throttle.Refusal if it is throttling.
 func (r Replies) RoundTrip(req *http.Request) (*http.Response, error) {
 	reply, err := r.RoundTripper.RoundTrip(req)
-	if err != nil || isOfStore(req, reply) {
+	if err != nil {
 		return reply, err
+	}
+	if refusal := throttlingOf(reply); refusal != nil {
+		_ = reply.Body.Close()
+		return nil, refusal
+	}
+	if isOfStore(req, reply) {
+		return reply, nil
 	}
 	_ = reply.Body.Close()
 	return nil, fmt.Errorf("%w (%s, %s)", objstore.ErrNoStore, reply.Status, reply.Header.Get("Content-Type"))
