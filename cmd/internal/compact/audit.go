@@ -34,7 +34,8 @@ func AuditCommand(format TableFormat) program.Command {
 
 Reads the source again, and compares it with the files of the table. Without TOPIC, it audits all
 tables of the sync file. It first imports pending changes into the topic, so that they are no
-differences. The source is not changed.
+differences. The source is not changed. A topic with a running backfill is not audited, and the
+exit code is 4.
 
 A table is compared with its topic's log instead if the source is a broker, has lost records, or is
 not named by a sync file. The answer says so.

@@ -45,7 +45,7 @@ func TestEveryErrorHasItsCode(t *testing.T) {
 		Retryable: {
 			manifest.ErrBehind, readerlib.ErrSnapshotExpired, ingest.ErrDoubles, compactor.ErrNotDone, failure.ErrUnreachable,
 			failure.ErrBlocked, kafka.ErrUnreachable, kafka.ErrRegistry, erase.ErrHeld, publish.ErrInconsistent, manifest.ErrUnknown,
-			objstore.ErrNoStore, retry.ErrUnreachable, context.DeadlineExceeded,
+			objstore.ErrNoStore, retry.ErrUnreachable, context.DeadlineExceeded, audit.ErrBackfill,
 		},
 		Usage: {
 			readerlib.ErrBadRange, fetch.ErrTooLarge, syncfile.ErrFile, history.ErrRefused, ErrSyncFileExists, jobs.ErrDoubtKind,

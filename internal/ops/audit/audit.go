@@ -116,7 +116,23 @@ var (
 	// ErrNoTable says that the topic has not been published yet.
 	ErrNoTable = exit.New(exit.NotFound, "the topic has no table",
 		"`compact sync` or `compact publish TOPIC` makes one; compact-iceberg audits an Iceberg table")
+
+	// ErrBackfill says that the topic was not audited, because an import of its backlog would make the plan of a backfill void.
+	ErrBackfill = exit.New(exit.Retryable, "it has a running backfill, so it is not audited",
+		"the backfill is not disturbed. `compact status TOPIC` shows its progress, and `compact sync` finishes it; then run the same command again")
 )
+
+// CheckNoBackfill returns ErrBackfill if the latest version of a topic has an unfinished backfill.
+func CheckNoBackfill(ctx context.Context, t *manifest.Topic) error {
+	m, err := t.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	if plan := m.UnfinishedBackfill(); plan != "" {
+		return fmt.Errorf("%w (plan %s)", ErrBackfill, plan)
+	}
+	return nil
+}
 
 // run is one try of a job.
 type run struct {

@@ -125,6 +125,9 @@ func (r *run) isVolatile(ctx context.Context) bool {
 	if r.seen.Postgres == nil || r.seen.Postgres.Select == nil {
 		return false
 	}
+	if CheckNoBackfill(ctx, r.Topic) != nil {
+		return false
+	}
 	added, _ := r.Match.Import(ctx, r.Env, r.Topic) // after an error the differences count
 	return added.Messages > 0
 }
@@ -145,6 +148,9 @@ func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison
 
 // catchUp imports the backlog as a cycle does, and returns the version that has it.
 func (r *run) catchUp(ctx context.Context) (*manifest.Manifest, error) {
+	if err := CheckNoBackfill(ctx, r.Topic); err != nil { // one may have been planned since the audit began
+		return nil, err
+	}
 	added, err := r.Match.Import(ctx, r.Env, r.Topic)
 	positioned, hasPosition := r.Match.Source.(source.Positioned)
 	switch {

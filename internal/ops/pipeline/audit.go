@@ -155,6 +155,9 @@ func (c *cycle) audit(ctx context.Context, name string, s *spec) (result audit.R
 	}
 	policy := conflict.Policy{On: []error{manifest.ErrConflict, readerlib.ErrSnapshotExpired, manifest.ErrVersionNotFound}, MaxTries: 8}
 	err = policy.Retry(ctx, topic, func() error {
+		if err := audit.CheckNoBackfill(ctx, topic); err != nil { // before the log of a database is read
+			return err
+		}
 		one := &cycle{Env: c.Env, file: c.file, log: c.log, closing: c.closing, total: c.total, listing: c.listing, marks: c.marks, owners: make(map[string]*spec)}
 		one.Only, one.Shard, one.Every, one.isAudit = name, Shard{}, 0, true
 		defer one.shared.Close()
@@ -212,6 +215,9 @@ func (t *task) isAuditDue() bool {
 	if every == forever || t.DryRun || t.Only != "" || !t.source.publishes || !isComplete {
 		return false
 	}
+	if t.seen.UnfinishedBackfill() != "" {
+		return false
+	}
 	last := t.Jobs.LastAudit(t.seen, t.source.tableFor(t.result.Topic), t.Catalog != "")
 	if last.Began.After(last.Ended) {
 		return instantOf(last.Began).isOlder(every/8, now)
@@ -244,7 +250,7 @@ func (t *task) auditAsUpkeep(ctx context.Context) {
 		t.see(ctx, m)
 	}
 	switch {
-	case err == nil, errors.Is(err, audit.ErrNoTable):
+	case err == nil, errors.Is(err, audit.ErrNoTable), errors.Is(err, audit.ErrBackfill):
 	case t.result.Audit == nil && (isCut(ctx, err) || errors.Is(err, manifest.ErrConflict)):
 		t.log.Warn("the audit was not completed in this cycle; if max-duration is too short for it, run compact audit", "topic", t.result.Topic)
 	default:
