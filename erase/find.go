@@ -202,7 +202,7 @@ func (f *finder) inNewest(ctx context.Context, m *manifest.Manifest) ([]*hit, er
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxLookups)
 	if f.choose != nil {
-		g.SetLimit(maxScans)
+		g.SetLimit(scansWithin(f.topic.Env().MaxMemory))
 	}
 	for _, h := range all {
 		g.Go(func() (err error) {
@@ -214,6 +214,15 @@ func (f *finder) inNewest(ctx context.Context, m *manifest.Manifest) ([]*hit, er
 		return nil, err
 	}
 	return slices.DeleteFunc(all, func(h *hit) bool { return h.rows == nil }), nil
+}
+
+// scansWithin returns how many segments are read at a time under a memory limit in bytes, which is 0 if there is none.
+func scansWithin(memory int64) int {
+	const scanBytes = 128 << 20 // a segment of the default size, and its decoded rows
+	if memory <= 0 {
+		return maxScans
+	}
+	return int(min(max(memory/scanBytes, 1), maxScans))
 }
 
 // filesOf returns the files of a version that have a part of a range, without rows.

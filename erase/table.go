@@ -300,12 +300,14 @@ func (t *table) clear(ctx context.Context) error {
 // purge publishes the table with a purge. If a compaction has stopped inside a transaction of the source, it first
 // compacts on, because a table must not show half of one.
 func (t *table) purge(ctx context.Context) (publish.Result, error) {
-	topic, o := t.finder.topic, publish.Options{Replace: t.Address == "", Purge: true, Place: t.Place}
+	topic := t.finder.topic
+	memory := topic.Env().MaxMemory
+	o := publish.Options{Replace: t.Address == "", Purge: true, Place: t.Place, Memory: memory}
 	r, err := publish.Run(ctx, topic, t.objects, o)
 	if !errors.Is(err, publish.ErrInconsistent) {
 		return r, err
 	}
-	if _, err := compactor.Run(ctx, topic, compactor.Job{Writer: t.settings.Writer}); err != nil {
+	if _, err := compactor.Run(ctx, topic, compactor.Job{Writer: t.settings.Writer, Policy: compactor.Policy{Memory: memory}}); err != nil {
 		return r, err
 	}
 	return publish.Run(ctx, topic, t.objects, o)

@@ -42,6 +42,7 @@ func eraseCommand() program.Command {
 			boolFlag("yes", "do not ask for confirmation"),
 			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep the objects of unfinished jobs for this long; must be longer than any job"},
 			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "how long reader read --hold can protect a version"},
+			memoryFlag(),
 		},
 		Explicit: []string{"all", "key", "keys-from", "key-column", "key-base64", "both-keys", "mentions", "forget"},
 		Detail: `Examples:
@@ -59,6 +60,11 @@ are listed under "not_found".
 
 The topic stores a receipt with hashes of the keys, which compact verify checks.`,
 		Run: func(ctx context.Context, s *program.Session) error {
+			maxMemory, err := memory(s)
+			if err != nil {
+				return err
+			}
+			s.MaxMemory = maxMemory
 			hasKeys := s.Flags.IsSet("key") || s.Flags.IsSet("keys-from")
 			switch {
 			case s.Flags.Bool("receipts") && (hasKeys || s.Flags.Bool("finish") || s.Flags.IsSet("forget")):
