@@ -122,7 +122,7 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 		isKept = !isCut && (isFirst || err != nil) // after an error, the result may be in the store
 	}
 	if !isKept {
-		_ = w.topic.Discard(context.WithoutCancel(ctx), a.created()) // a collection deletes what is left
+		a.discard(ctx)
 	}
 	if isCut && isFirst && err == nil {
 		return w.announce(ctx, cut{i, p.Cut})
@@ -202,13 +202,16 @@ func (a *attempt) watchCut(ctx context.Context, i int, isStopped *atomic.Bool) f
 	}
 }
 
-// created returns the keys of its objects, below the topic's folder.
-func (a *attempt) created() []string {
+// discard deletes its objects, also if ctx has ended. A collection deletes what is left.
+func (a *attempt) discard(ctx context.Context) {
+	const limit = 30 * time.Second // a store that throttles would hold the task for minutes
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
 	keys := a.objects.created()
 	for _, name := range a.checkpoints {
 		keys = append(keys, manifest.CheckpointKey(a.Plan.ID, name))
 	}
-	return keys
+	_ = a.topic.Discard(ctx, keys)
 }
 
 // stageSplit imports a split into a staged topic.
