@@ -43,15 +43,9 @@ func (r *ArrowReader) findAll() error {
 	return nil
 }
 
-// readAll reads a record batch into memory of its own.
-func (r *ArrowReader) readAll(m message) (*ArrowRows, error) {
-	body, err := r.readBody(m, nil)
-	if err != nil {
-		return nil, err
-	}
-	l := newLoader(m, m.header, body)
+// readAll makes the arrays of all columns, in memory of their own.
+func (r *ArrowReader) readAll(l *loader, rows int64) (_ *ArrowRows, err error) {
 	l.allocate, l.left, l.dictionaries = newBytes, r.max, r.dictionaries
-	rows := m.header.GetInt64Slot(4, 0)
 	fields, columns := make([]arrow.Field, len(r.schema)), make([]arrow.Array, len(r.schema))
 	for i := range r.schema {
 		if columns[i], err = l.column(&r.schema[i]); err != nil {
@@ -61,7 +55,6 @@ func (r *ArrowReader) readAll(m message) (*ArrowRows, error) {
 			return nil, &columnError{fields[i].Name, fmt.Errorf("it has %d values, want %d", columns[i].Len(), rows)}
 		}
 	}
-	r.batch++
 	return &ArrowRows{len: int(rows), all: array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, rows)}, nil
 }
 
@@ -84,7 +77,11 @@ func (r *ArrowReader) findValues(all []column) (err error) {
 
 // readShredded reads a record batch of such a segment into memory of its own.
 func (r *ArrowReader) readShredded(m message) (*ArrowRows, error) {
-	body, err := r.readBody(m, nil)
+	body, err := r.readWhole(m, m.header, 1, r.dictionaryBytes(), func(l *loader) {
+		for len(l.buffers) > 0 {
+			l.next(true)
+		}
+	})
 	if err != nil {
 		return nil, err
 	}

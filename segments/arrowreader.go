@@ -16,6 +16,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // ErrNotMessages says that a good Arrow file is not a table of messages: a
@@ -33,6 +35,7 @@ type ArrowReader struct {
 	object string
 	in     io.Reader
 	max    int64
+	limit  limits.Memory
 	file   *os.File // the copy, if there is one
 
 	wantsAll bool // columns, see NextBatch
@@ -42,7 +45,8 @@ type ArrowReader struct {
 	wanted   [columnNanos + 1]int // where each column of a message is in schema; -1 if it is missing
 	message  []byte               // the last one, without its body
 	body     []byte
-	memory   arena // for decompressed buffers
+	memory   arena        // for decompressed buffers
+	pieces   *batchPieces // of the current batch, while some are left
 
 	dictionaries map[int64]*dictionary // of the wanted columns
 	left         int64                 // bytes that dictionaries may still take
@@ -60,16 +64,23 @@ func fieldsWithNanos() []arrow.Field { return append(Schema(All).Fields(), nanos
 type dictionary struct {
 	column column // of the values
 	array  arrow.Array
-	bytes  int64
+	bytes  int64 // that count against the maximum
+
+	heldBytes int64 // at least, in memory
 }
 
 // NewArrowReader reads in, which errors call object. The body of a record batch,
 // what it decompresses to, and all dictionaries take at most maxBytes each.
 func NewArrowReader(object string, in io.Reader, maxBytes int64) *ArrowReader {
-	return &ArrowReader{object: object, in: in, max: maxBytes, batch: -1, dictionaries: make(map[int64]*dictionary), left: maxBytes}
+	r := &ArrowReader{object: object, in: in, max: maxBytes, batch: -1, dictionaries: make(map[int64]*dictionary), left: maxBytes}
+	if limited, ok := in.(limits.Input); ok {
+		r.limit = limited.Memory
+	}
+	return r
 }
 
 // Next is the rows of the next record batch that has any, or io.EOF at the end.
+// Under the memory limit of an import, a large batch comes in several parts.
 // They are valid until the next call. An error is a CorruptError, an
 // ErrNotMessages, or that of reading.
 func (r *ArrowReader) Next() (*ArrowRows, error) {
@@ -79,6 +90,9 @@ func (r *ArrowReader) Next() (*ArrowRows, error) {
 	}
 	if r.file != nil {
 		_ = r.file.Close() // nothing was written that matters
+	}
+	if r.pieces != nil {
+		r.pieces.close()
 	}
 	return nil, r.explain(err)
 }
@@ -91,7 +105,7 @@ func (r *ArrowReader) explain(err error) error {
 		return io.EOF
 	case errors.As(err, &read):
 		return fmt.Errorf("read %s: %w", r.object, read.error)
-	case errors.Is(err, ErrNotMessages):
+	case errors.Is(err, ErrNotMessages), errors.As(err, new(limits.NeedsMemory)):
 		return fmt.Errorf("%s: %w", r.object, err)
 	case errors.As(err, &column):
 		return &CorruptError{Object: r.object, Batch: r.batch, Column: column.column, Err: column.err}
@@ -106,6 +120,13 @@ func (r *ArrowReader) next() (rows *ArrowRows, err error) {
 			return nil, err
 		}
 		r.batch = 0
+	}
+	if r.pieces != nil {
+		l, n, err := r.nextPiece()
+		if err != nil {
+			return nil, err
+		}
+		return r.loadRows(l, n)
 	}
 	for {
 		m, err := r.readMessage()
@@ -404,17 +425,23 @@ func (r *ArrowReader) readDictionary(m message) (err error) {
 	d := r.dictionaries[m.header.GetInt64Slot(4, 0)]
 	batch, ok := m.header.table(1)
 	if d == nil || !ok {
-		r.body, err = r.readBody(m, r.body)
-		return err
+		if _, err = io.CopyN(io.Discard, r.in, m.bodyBytes); err != nil && err != io.EOF {
+			return readError{err}
+		}
+		return cut(err)
 	}
-	body, err := r.readBody(m, nil)
+	isMore := m.header.GetBoolSlot(8, false) && d.array != nil
+	copies, besideBytes := int64(1), r.dictionaryBytes()
+	if isMore { // both parts are copied to join them
+		copies, besideBytes = 2, besideBytes+d.heldBytes
+	}
+	body, err := r.readWhole(m, batch, copies, besideBytes, func(l *loader) { l.load(&d.column, true) })
 	if err != nil {
 		return err
 	}
-	isMore := m.header.GetBoolSlot(8, false) && d.array != nil
 	if !isMore {
 		r.left += d.bytes
-		d.bytes = 0
+		d.bytes, d.heldBytes = 0, 0
 	}
 	l := newLoader(m, batch, body)
 	l.allocate, l.left = newBytes, r.left-int64(len(body))
@@ -430,6 +457,8 @@ func (r *ArrowReader) readDictionary(m message) (err error) {
 	if l.left < 0 {
 		return fmt.Errorf("the dictionaries have more than the %d bytes allowed", r.max)
 	}
+	inflated := r.left - l.left - int64(len(body))
+	d.heldBytes += max(inflated, int64(len(body)))
 	d.array, d.bytes, r.left = values, d.bytes+r.left-l.left, l.left
 	return nil
 }
@@ -439,17 +468,38 @@ func (r *ArrowReader) readRows(m message) (*ArrowRows, error) {
 	if r.values != nil {
 		return r.readShredded(m)
 	}
-	if r.wantsAll {
-		return r.readAll(m)
-	}
-	var err error
-	if r.body, err = r.readBody(m, r.body); err != nil {
+	l, n, err := r.beginBatch(m, r.body, func(l *loader) {
+		for i := range r.schema {
+			l.load(&r.schema[i], r.wantsAll || slices.Contains(r.wanted[:], i))
+		}
+	})
+	if err != nil {
 		return nil, err
 	}
+	if !r.wantsAll {
+		r.body = l.body
+	}
+	return r.loadRows(l, n)
+}
+
+// loadRows makes the n rows of a record batch, or of a piece of one.
+func (r *ArrowReader) loadRows(l *loader, n int64) (rows *ArrowRows, err error) {
+	if r.wantsAll {
+		rows, err = r.readAll(l, n)
+	} else {
+		rows, err = r.readWanted(l, n)
+	}
+	if err == nil && r.pieces == nil {
+		r.batch++
+	}
+	return rows, err
+}
+
+// readWanted makes the arrays of the columns of a message.
+func (r *ArrowReader) readWanted(l *loader, n int64) (_ *ArrowRows, err error) {
 	r.memory.reset()
-	l := newLoader(m, m.header, r.body)
 	l.allocate, l.left, l.dictionaries = r.memory.take, r.max, r.dictionaries
-	rows := &ArrowRows{object: r.object, batch: r.batch, len: int(m.header.GetInt64Slot(4, 0)), maxBytes: r.max}
+	rows := &ArrowRows{object: r.object, batch: r.batch, len: int(n), maxBytes: r.max}
 	for i := range r.schema {
 		to := slices.Index(r.wanted[:], i)
 		if to < 0 {
@@ -463,7 +513,6 @@ func (r *ArrowReader) readRows(m message) (*ArrowRows, error) {
 			return nil, &columnError{r.schema[i].Name, fmt.Errorf("it has %d values, want %d", n, rows.len)}
 		}
 	}
-	r.batch++
 	return rows, nil
 }
 

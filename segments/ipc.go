@@ -247,6 +247,7 @@ type loader struct {
 	left         int64 // bytes that its buffers may still decompress to
 	allocate     func(int64) []byte
 	dictionaries map[int64]*dictionary
+	note         func(extent) // if set, it is told of each wanted buffer, and none is loaded
 
 	// The first buffers that were decompressed. Those of the keys are among them, and a column of the values can share these.
 	first []decompressed
@@ -361,6 +362,10 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 	if !wanted {
 		return nil
 	}
+	if l.note != nil {
+		l.note(extent{off, size})
+		return nil
+	}
 	if off < 0 || size < 0 || off > int64(len(l.body)) || size > int64(len(l.body))-off {
 		panic(fmt.Errorf("a buffer has %d bytes at %d, in a body of %d", size, off, len(l.body)))
 	}
@@ -387,7 +392,7 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 		panic(fmt.Errorf("a buffer of %d bytes says that it decompresses to %d", len(b), length))
 	}
 	if l.left -= length; l.left < 0 {
-		panic(errors.New("its buffers decompress to more than is allowed for one batch; write smaller batches"))
+		panic(errBatchTooLarge)
 	}
 	to := l.allocate(length + zstdSlack)[: length : length+zstdSlack]
 	if err := decompress(l.codec, to, b); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -28,7 +29,7 @@ func newArrow(in *bufio.Reader, s *Settings) format {
 }
 
 func newArrowReader(in io.Reader, s *Settings) *segments.ArrowReader {
-	return segments.NewArrowReader("arrow input", in, max(s.MaxLineBytes, s.MaxInflateBytes))
+	return segments.NewArrowReader("arrow input", limits.Input{Reader: in, Memory: s.Memory}, max(s.MaxLineBytes, s.MaxInflateBytes))
 }
 
 func (f *arrowTable) Next(rec *Record) error {

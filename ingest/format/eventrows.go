@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -80,8 +81,47 @@ func (eventRowDecoder) Decode(r *eventRow, row *rows.Row, _ *[]byte) {
 }
 
 // probeArrow reports whether an Arrow input is a table of messages, which has a reader of its own. It returns the whole input again.
-func probeArrow(in io.Reader, s *Settings) (again io.Reader, hasMessages bool) {
-	var read bytes.Buffer
-	_, err := newArrowReader(io.TeeReader(in, &read), s).Next() // the next reader meets any other error again
-	return io.MultiReader(&read, in), !errors.Is(err, segments.ErrNotMessages)
+func (r *Reader) probeArrow(in io.Reader, s *Settings) (again io.Reader, hasMessages bool) {
+	read := new(recording)
+	r.onClose(read.close)
+	_, err := newArrowReader(io.TeeReader(in, read), s).Next() // the next reader meets any other error again
+	return io.MultiReader(read.replay(), in), !errors.Is(err, segments.ErrNotMessages)
+}
+
+// recording keeps what a probe has read. That can be a large batch, or all of a file whose schema is only in its footer, so all but the
+// beginning goes to a temporary file. What such a file does not take stays in memory.
+type recording struct {
+	head, tail bytes.Buffer
+	file       *spill.File
+	fileBytes  int64
+}
+
+func (r *recording) Write(p []byte) (int, error) {
+	const headBytes = 4 << 20
+	if r.head.Len() < headBytes {
+		return r.head.Write(p)
+	}
+	if r.file == nil && r.tail.Len() == 0 {
+		r.file, _ = spill.NewFile()
+	}
+	var written int
+	if r.file != nil && r.tail.Len() == 0 {
+		written, _ = r.file.Write(p)
+		r.fileBytes += int64(written)
+	}
+	r.tail.Write(p[written:])
+	return len(p), nil
+}
+
+func (r *recording) replay() io.Reader {
+	if r.file == nil {
+		return io.MultiReader(&r.head, &r.tail)
+	}
+	return io.MultiReader(&r.head, io.NewSectionReader(r.file, 0, r.fileBytes), &r.tail)
+}
+
+func (r *recording) close() {
+	if r.file != nil {
+		_ = r.file.Close() // nothing in it is needed any more
+	}
 }

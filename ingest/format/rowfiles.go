@@ -82,7 +82,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		}
 		table, hasMessages := io.Reader(in), false
 		if s.HasEvents() {
-			table, hasMessages = probeArrow(in, s)
+			table, hasMessages = r.probeArrow(in, s)
 		}
 		if hasMessages {
 			return newArrow(bufio.NewReader(table), s), nil

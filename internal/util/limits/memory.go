@@ -2,6 +2,7 @@ package limits
 
 import (
 	"fmt"
+	"io"
 	"math"
 	"runtime/debug"
 
@@ -88,10 +89,24 @@ func (m Memory) Release(valueBytes int64) {
 
 // EnoughFor returns a limit under which records of a size are safe, as a value of the option max-memory.
 func EnoughFor(size int64) string {
-	const step = 64 << 20
 	size += size/64 + 2<<20 // the rows of its block, and the names of its columns
-	steps := (usualBaseBytes + mostCopies*size + step - 1) / step
-	return fmt.Sprint(steps*step>>20, "MiB")
+	return limitAbove(usualBaseBytes + mostCopies*size)
+}
+
+// enoughToHold is EnoughFor for a batch or for pages, whose records are copied only a few at a time. The next batch may be read
+// before the last one is freed.
+func enoughToHold(size int64) string { return limitAbove(usualBaseBytes + 2*size) }
+
+func limitAbove(size int64) string {
+	const step = 64 << 20
+	return fmt.Sprint((size+step-1)/step*step>>20, "MiB")
+}
+
+// Input is a stream with the memory limit under which it is read. segments.NewArrowReader recognizes it, so that the limit need not
+// be part of that public API.
+type Input struct {
+	io.Reader
+	Memory Memory
 }
 
 // Indivisible names what must be in memory as a whole.
@@ -102,6 +117,10 @@ const (
 	Record      Indivisible = "record"
 	Page        Indivisible = "Parquet page" // one of its values may be nearly all of it
 	StoredValue Indivisible = "stored value"
+
+	// The sizes of these two are all that they take in memory: both forms of what is compressed, and dictionaries.
+	Pages      Indivisible = "set of Parquet pages" // one of each column
+	ArrowBatch Indivisible = "batch of Arrow"
 )
 
 // NeedsMemory is the error of something that cannot fit. Its text quotes no data.
@@ -115,6 +134,13 @@ func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
 
 // Spell implements option.Speller.
 func (e NeedsMemory) Spell(s option.Style) string {
+	const tooLarge = "%s %d bytes to read, which does not fit into the memory limit of %d MiB; it needs %s, or a file with smaller %s"
+	switch needed := s.Option("max-memory", enoughToHold(e.Bytes)); e.What {
+	case Pages:
+		return fmt.Sprintf(tooLarge, "the Parquet pages and dictionaries of a row group take", e.Bytes, e.Limit>>20, needed, "pages or row groups")
+	case ArrowBatch:
+		return fmt.Sprintf(tooLarge, "an Arrow batch with its dictionaries takes", e.Bytes, e.Limit>>20, needed, "batches and dictionaries")
+	}
 	needed := s.Option("max-memory", EnoughFor(e.Bytes))
 	return fmt.Sprintf("a %s of %d bytes does not fit into the memory limit of %d MiB; it needs %s", e.What, e.Bytes, e.Limit>>20, needed)
 }
