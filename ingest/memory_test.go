@@ -199,7 +199,7 @@ func TestARejectWithoutItsValueReplacesNoRow(t *testing.T) {
 
 func TestAParquetPageIsRefusedOnlyIfItCannotBeHeld(t *testing.T) {
 	t.Parallel()
-	list := make([]textRow, 128)
+	list := make([]textRow, 16)
 	for i := range list {
 		list[i] = textRow{fmt.Sprint(i), largeText[:len(largeText)/len(list)]}
 	}

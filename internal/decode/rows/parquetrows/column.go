@@ -19,11 +19,18 @@ import (
 // column reads the values of a leaf in a row group. It reads the pages from the first on and never seeks, because
 // only then does the library compare the checksum of the dictionary.
 type column struct {
+	index  int // among the leaves
+	leaf   *parquet.Column
+	budget *budget
+
+	chunk     *parquet.FileColumnChunk
 	described *format.ColumnMetaData
 	groupRows int64
 	pages     parquet.Pages
 	input     holdingReader // of pages
 	at, end   int64         // in the file: the next page, and the end of the last
+	dataAt    int64         // in the file: the first page of data, once it has been found
+	pieces    *pieces       // of the current page, while some are left
 
 	held     []parquet.Page      // on which values lie; the last is the current one
 	reader   parquet.ValueReader // of that; nil at its end
@@ -47,19 +54,27 @@ type column struct {
 func (c *column) name() string { return strings.Join(c.described.PathInSchema, ".") }
 
 func (c *column) open(chunk parquet.ColumnChunk, described *format.ColumnMetaData, groupRows int64) {
-	at := cmp.Or(described.DictionaryPageOffset, described.DataPageOffset)
+	at := firstPageAt(described)
 	*c = column{
+		index: c.index, leaf: c.leaf, budget: c.budget, chunk: chunk.(*parquet.FileColumnChunk),
 		described: described, input: holdingReader{in: c.headers.in}, at: at, end: at + described.TotalCompressedSize, values: c.values[:0],
 		isAtEnd: described.NumValues == 0, isList: c.isList, defined: c.defined, headers: c.headers, groupRows: groupRows,
 	}
-	c.pages = chunk.(*parquet.FileColumnChunk).PagesFrom(&c.input)
+	c.pages = c.chunk.PagesFrom(&c.input)
+}
+
+func firstPageAt(described *format.ColumnMetaData) int64 {
+	return cmp.Or(described.DictionaryPageOffset, described.DataPageOffset)
 }
 
 func (c *column) close() {
 	if c.pages != nil {
 		_ = c.pages.Close() // it only frees memory
 	}
-	c.pages = nil
+	if c.pieces != nil {
+		c.pieces.close()
+	}
+	c.pages, c.pieces = nil, nil
 	c.release(len(c.held))
 }
 
@@ -123,9 +138,6 @@ func (c *column) fill(n int) (int, error) {
 const hugePage = 128 << 20 // bytes
 
 func (c *column) nextPage() error {
-	if err := c.headers.check(c); err != nil {
-		return err
-	}
 	if len(c.values) == 0 && c.runRows == 0 {
 		c.release(len(c.held))
 	}

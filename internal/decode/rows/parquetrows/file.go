@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -26,6 +27,8 @@ var ErrFile = errors.New("the Parquet file cannot be read")
 type File struct {
 	in        Watched
 	file      *parquet.File
+	pieceFile *parquet.File // nil until a page is divided; see pieceChunk
+	budget    budget
 	maxBytes  int
 	memory    limits.Memory
 	skipBytes int64
@@ -62,8 +65,7 @@ func (w *Watched) ReadAt(p []byte, at int64) (int, error) {
 func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *File, err error) {
 	f := &File{in: Watched{ReaderAt: in}, maxBytes: maxBytes, batching: batching}
 	defer f.blame(0, &err)
-	f.file, err = parquet.OpenFile(io.NewSectionReader(&f.in, 0, size), size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
-		parquet.ReadBufferSize(64<<10), parquet.FileCompressionCodecs(codecs()...))
+	f.file, err = openFile(&f.in, size, codecs())
 	if err != nil {
 		return nil, fmt.Errorf("it may be incomplete, or no Parquet file: %w", err)
 	}
@@ -78,20 +80,22 @@ func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *
 	if len(f.fields) > 0 {
 		f.columns = make([]column, f.fields[len(f.fields)-1].end)
 	}
+	f.budget.file = f
 	for i := range f.columns {
-		f.columns[i].headers = headers{in: f.file, maxBytes: maxBytes}
+		f.columns[i] = column{index: i, budget: &f.budget, headers: headers{in: f.file, maxBytes: maxBytes}}
 	}
 	f.setLevels(f.fields)
+	f.setLeaves(f.file.Root())
 	return f, nil
 }
 
-// LimitMemory makes the file refuse a page of large values that cannot fit, before it reads that page.
-func (f *File) LimitMemory(m limits.Memory) {
-	f.memory = m
-	for i := range f.columns {
-		f.columns[i].headers.memory = m
-	}
+func openFile(in io.ReaderAt, size int64, codecs []compress.Codec) (*parquet.File, error) {
+	return parquet.OpenFile(io.NewSectionReader(in, 0, size), size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
+		parquet.ReadBufferSize(64<<10), parquet.FileCompressionCodecs(codecs...))
 }
+
+// LimitMemory makes the file read large pages in pieces, or refuse them from their headers if they cannot fit. See budget.
+func (f *File) LimitMemory(m limits.Memory) { f.memory, f.budget.memory = m, m }
 
 // SkipAbove makes a row whose values together exceed a size a bad one, whose error is a limits.NeedsMemory. With 0, none is.
 func (f *File) SkipAbove(size int64) { f.skipBytes = size }
@@ -103,6 +107,16 @@ func (f *File) setLevels(nodes []*node) {
 		if n.kind == isLeaf {
 			f.columns[n.begin].isList = n.repeated > 0
 			f.columns[n.begin].defined = byte(n.defined)
+		}
+	}
+}
+
+// setLeaves gives each column its leaf of the schema.
+func (f *File) setLeaves(parent *parquet.Column) {
+	for _, c := range parent.Columns() {
+		f.setLeaves(c)
+		if i := c.Index(); c.Leaf() && i >= 0 && i < len(f.columns) {
+			f.columns[i].leaf = c
 		}
 	}
 }
@@ -226,6 +240,7 @@ func (f *File) nextGroup() error {
 	}
 	group, described := f.file.RowGroups()[f.group], f.file.Metadata().RowGroups[f.group].Columns
 	f.group++
+	f.budget.startGroup()
 	if f.left = group.NumRows(); f.left < 0 {
 		return fmt.Errorf("a row group has %d rows", f.left)
 	}

@@ -2,6 +2,7 @@ package parquetrows
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -16,8 +17,38 @@ import (
 
 // This file reads pages with the library, and makes up for the files that it misreads.
 
-// readPage returns the page whose header was checked last. It is nil if the page has no values.
+// readPage returns the next page, or the next piece of a large one. It is nil if the page has no values.
 func (c *column) readPage() (parquet.Page, error) {
+	if c.pieces == nil {
+		if err := c.headers.check(c); err != nil {
+			return nil, err
+		}
+		c.dataAt = cmp.Or(c.dataAt, c.headers.nextAt)
+		if dictionary := c.headers.dictionary; dictionary != nil {
+			c.newBytes += int(storedOrFullBytes(dictionary))
+		}
+		var err error
+		if c.pieces, err = c.budget.admit(c); err != nil {
+			return nil, err
+		}
+		if c.pieces == nil {
+			c.newBytes += int(storedOrFullBytes(&c.headers.next))
+			return c.readWholePage()
+		}
+		_ = c.pages.Close() // it only frees memory
+		c.pages = c.chunk.PagesFrom(remainder{in: &c.input, from: c.dataAt, to: c.at, end: c.end})
+	}
+	p, size, err := c.pieces.next()
+	c.newBytes += size
+	if c.pieces.left == 0 {
+		c.pieces.close()
+		c.pieces = nil
+	}
+	return p, err
+}
+
+// readWholePage returns the page whose header was checked last.
+func (c *column) readWholePage() (parquet.Page, error) {
 	header := &c.headers.next
 	if header.Type == format.DataPageV2 && header.DataPageHeaderV2.V.NumValues == 0 {
 		return nil, c.skipPage()
@@ -136,23 +167,20 @@ func (c *column) encodedValues() ([]byte, error) {
 type headers struct {
 	in       io.ReaderAt
 	maxBytes int // of a row
-	memory   limits.Memory
 	buffer   *bufio.Reader
 	hasNext  bool              // check has found a page of data
 	next     format.PageHeader // of that page
 	nextAt   int64             // where it begins in the file
-}
 
-// longValueBytes is the mean size from which a page is large because of its values. Arrow ends a page only after 1,024 of them. DuckDB
-// writes pages of 100 MB for any values, and these are read under any limit.
-const longValueBytes = 64 << 10
+	dictionary *format.PageHeader // that check has found before that page, or nil
+}
 
 // check returns an error if the next page of a column, or the dictionary before it, is too large.
 func (h *headers) check(c *column) error {
 	if h.buffer == nil {
 		h.buffer = bufio.NewReaderSize(nil, 512)
 	}
-	h.next, h.hasNext = format.PageHeader{}, false
+	h.next, h.hasNext, h.dictionary = format.PageHeader{}, false, nil
 	for c.at < c.end {
 		h.nextAt = c.at
 		in := io.NewSectionReader(h.in, c.at, c.end-c.at)
@@ -165,8 +193,7 @@ func (h *headers) check(c *column) error {
 		if c.at += read - int64(h.buffer.Buffered()) + int64(page.CompressedPageSize); c.at > c.end || page.CompressedPageSize < 0 {
 			return fmt.Errorf("a page of %d bytes does not fit into the column", page.CompressedPageSize)
 		}
-		size := int64(max(page.UncompressedPageSize, page.CompressedPageSize))
-		values := int64(max(page.DataPageHeader.V.NumValues, page.DataPageHeaderV2.V.NumValues, page.DictionaryPageHeader.V.NumValues))
+		size, values := storedOrFullBytes(&page), valuesOf(&page)
 		const indexBytes, slack = 4, 1 << 20
 		if most := limits.PageBytes(h.maxBytes); max(size, values*indexBytes) > most {
 			return fmt.Errorf("a page is %w", limits.TooLong(most))
@@ -174,28 +201,15 @@ func (h *headers) check(c *column) error {
 		if size/max(values, 1) > int64(h.maxBytes)+slack {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
 		}
-		if size/max(values, 1) >= longValueBytes && c.heldBytes(&page) > h.memory.HoldBytes() {
-			return limits.NeedsMemory{What: limits.Page, Bytes: size, Limit: h.memory}
-		}
-		if c.newBytes += int(size); page.Type != format.DictionaryPage {
+		if page.Type != format.DictionaryPage {
 			h.next, h.hasNext = page, true
 			break
 		}
+		if h.dictionary == nil { // the library passes over any further one
+			h.dictionary = &page
+		}
 	}
 	return nil
-}
-
-// heldBytes returns the least memory that it takes to read a page. Both of its forms exist while it is decompressed, and the library
-// copies a dictionary.
-func (c *column) heldBytes(page *format.PageHeader) int64 {
-	stored, size := int64(page.CompressedPageSize), int64(page.UncompressedPageSize)
-	switch {
-	case page.Type == format.DictionaryPage:
-		return 2 * size
-	case c.described.Codec == format.Uncompressed:
-		return size
-	}
-	return stored + size
 }
 
 // codec reads no bytes as no bytes. That is how Spark writes a page of version 2 that has only nulls.
