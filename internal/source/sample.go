@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
 // Sampler is a Source that can show some of its records to "compact init".
@@ -78,6 +79,9 @@ func (s *Sample) Read(job *Job, limit int, next func(*format.Record) error) erro
 // OpenSample opens an input as the first import into a new topic would.
 func (j *Job) OpenSample(ctx context.Context, in io.Reader, s format.Settings) (_ *format.Reader, err error) {
 	s.AcceptUnsent, s.PassesOtherKeys, s.NoNullKeys = true, true, true
+	if s.Name == format.Parquet || s.Name == format.Arrow { // a few rows of these can take a large page or batch
+		s.Memory = limits.Memory(j.Env.Topics.MaxMemory)
+	}
 	s.Findings = new(mapping.Findings)
 	s.Schemas, err = j.decoder(ctx, j.Schema, j.Registry)
 	if err != nil {

@@ -72,7 +72,11 @@ func runInit(ctx context.Context, s *program.Session) error {
 	if _, err := os.Lstat(pipeline.DefaultFile); err == nil && !isDryRun {
 		return program.ErrSyncFileExists
 	}
-	request := scaffold.Request{From: s.Args[0], Store: s.Flags.String("store"), Topic: s.Flags.String("topic")}
+	maxMemory, err := memory(s) // of the container, since init has no flag for it
+	if err != nil {
+		return err
+	}
+	request := scaffold.Request{MaxMemory: maxMemory, From: s.Args[0], Store: s.Flags.String("store"), Topic: s.Flags.String("topic")}
 	for _, d := range initOptions() {
 		if s.IsTyped(d.Name) || s.Flags.IsSet(d.Name) && !isForOtherBroker(d.Name, request.From) {
 			request.Options = append(request.Options, scaffold.Option{Name: d.Name, Values: s.OptionValues(d)})

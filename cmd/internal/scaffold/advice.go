@@ -49,9 +49,10 @@ func (a *advice) note(text string, args ...any) {
 // advisor makes the advice for one match. Whenever it chooses an option, it samples again with that option, so its
 // evidence counts the keys that an import would really make.
 type advisor struct {
-	match  *source.Match
-	source source.Description
-	limit  int // of the records in a sample
+	match     *source.Match
+	source    source.Description
+	limit     int // of the records in a sample
+	maxMemory int64
 	advice
 
 	sample  source.Sample
@@ -120,7 +121,9 @@ func (a *advisor) readWith(ctx context.Context, o source.Options) error {
 	if !ok {
 		return nil
 	}
-	sample, err := sampler.Sample(ctx, source.NewJob(o, source.Env{}), a.limit)
+	var env source.Env
+	env.Topics.MaxMemory = a.maxMemory
+	sample, err := sampler.Sample(ctx, source.NewJob(o, env), a.limit)
 	if err == nil {
 		a.sample, a.records = sample, slices.Concat(sample.Parts...)
 	}

@@ -33,6 +33,8 @@ type Request struct {
 	Store   string   // "": ./store
 	Topic   string   // "": named after the source
 	Options []Option // are used for the sample, and written to the file
+
+	MaxMemory int64 // the limit in bytes under which the sample is read; 0: none
 }
 
 // Option is one of drivers.Definitions. Only a list has several values.
@@ -84,7 +86,7 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	}
 	var tables []series
 	if isFiles := d.Parent != ""; isFiles && r.Topic == "" {
-		tables, err = tablesIn(ctx, o, &shared)
+		tables, err = tablesIn(ctx, o, &shared, r.MaxMemory)
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +105,7 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	}
 	var entries []entry
 	for _, match := range matches {
-		a := advisor{match: match, source: d, limit: max(minSampleSize, sampleSize/len(matches))}
+		a := advisor{match: match, source: d, limit: max(minSampleSize, sampleSize/len(matches)), maxMemory: r.MaxMemory}
 		e := entry{name: match.Name, from: r.From, topic: d.TopicFor(r.Topic, match.Name)}
 		if isEntry := d.Contains != nil && match.Options.From != r.From; isEntry {
 			e.from, e.isEntry = match.Options.From, true

@@ -27,7 +27,7 @@ var numbers = lazy.Regexp(`\d+([-_.:T]\d+)*`)
 const maxComparedSeries = 50
 
 // tablesIn returns the series of a folder if they are different tables, and otherwise nil.
-func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]series, error) {
+func tablesIn(ctx context.Context, o source.Options, shared *source.Shared, maxMemory int64) ([]series, error) {
 	o.EachEntry = true
 	entries, err := drivers.For(&o).Discover(ctx, o, shared)
 	if errors.As(err, new(*source.UsageError)) || errors.Is(err, source.ErrMissing) {
@@ -52,7 +52,7 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 	areOfDMS := true // each table of a schema has a folder, and they can have the same columns
 	var seen [][]string
 	for _, s := range all[:min(len(all), maxComparedSeries)] {
-		a := advisor{match: s.entries[0], limit: minSampleSize}
+		a := advisor{match: s.entries[0], limit: minSampleSize, maxMemory: maxMemory}
 		err := a.detectEncoding(ctx)
 		areOfDMS = areOfDMS && a.sample.IsOfDMS && s.isFolder() && strings.Trim(s.pattern, "*") != ""
 		if errors.Is(err, format.ErrBadInput) {
