@@ -6,12 +6,13 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"encoding/csv"
 	"io"
 	"slices"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow/ipc"
+	flatbuffers "github.com/google/flatbuffers/go"
 	"github.com/klauspost/compress/zstd"
 	"github.com/parquet-go/parquet-go"
 )
@@ -31,15 +32,39 @@ func Arrow(in io.Reader) (rows int64) {
 	if head, _ := text.Peek(8); string(head) == "ARROW1\x00\x00" {
 		_, _ = text.Discard(8) // a stream follows
 	}
-	batches, err := ipc.NewReader(text)
-	if err != nil {
-		return 0
+	for {
+		length, bodyBytes, ok := nextMessage(text)
+		if !ok {
+			return rows
+		}
+		if _, err := io.CopyN(io.Discard, text, bodyBytes); err != nil {
+			return rows
+		}
+		rows += length
 	}
-	defer batches.Release()
-	for batches.Next() {
-		rows += batches.RecordBatch().NumRows()
+}
+
+// nextMessage reads the header of a message of Arrow's IPC format. Only a record batch has rows. The body may be larger than the memory.
+func nextMessage(in io.Reader) (rows, bodyBytes int64, ok bool) {
+	const maxHeaderBytes, recordBatch = 64 << 20, 3
+	const headerTypeSlot, headerSlot, bodyLengthSlot, lengthSlot = 6, 8, 10, 4 // of the tables Message and RecordBatch
+	var prefix struct{ Continuation, Bytes int32 }
+	err := binary.Read(in, binary.LittleEndian, &prefix)
+	if err != nil || prefix.Continuation != -1 || prefix.Bytes <= 0 || prefix.Bytes > maxHeaderBytes {
+		return 0, 0, false
 	}
-	return rows
+	header := make([]byte, prefix.Bytes)
+	if _, err := io.ReadFull(in, header); err != nil {
+		return 0, 0, false
+	}
+	defer func() { ok = recover() == nil }() // an offset that leads out of the header panics
+	message := flatbuffers.Table{Bytes: header, Pos: flatbuffers.GetUOffsetT(header)}
+	if message.GetByteSlot(headerTypeSlot, 0) == recordBatch {
+		var batch flatbuffers.Table
+		message.Union(&batch, flatbuffers.UOffsetT(message.Offset(headerSlot)))
+		rows = batch.GetInt64Slot(lengthSlot, 0)
+	}
+	return rows, message.GetInt64Slot(bodyLengthSlot, 0), true
 }
 
 // JSONLines returns how many whole lines of a file contain a text, if each that is not blank is one object from its first to its last byte.
