@@ -3,8 +3,14 @@ package recount
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
 func TestOnlyPlainFilesAreCounted(t *testing.T) {
@@ -38,6 +44,27 @@ func TestOnlyPlainFilesAreCounted(t *testing.T) {
 		_ = w.Close()
 		if got, inGzip := JSONLines(strings.NewReader(text), ""), JSONLines(&packed, ""); got != want || inGzip != want {
 			t.Errorf("%.40q has %d lines, and %d in gzip, want %d", text, got, inGzip, want)
+		}
+	}
+}
+
+func TestTheWholeBatchesOfArrowAreCounted(t *testing.T) {
+	schema := arrow.NewSchema([]arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}}, nil)
+	batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, schema, strings.NewReader(`[{"n":1},{"n":2},{"n":3}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	w, err := ipc.NewFileWriter(&file, ipc.WithSchema(schema), ipc.WithZstd())
+	if err := errors.Join(err, w.Write(batch), w.Write(batch), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got := Arrow(bytes.NewReader(file.Bytes())); got != 6 {
+		t.Errorf("the file has %d rows", got)
+	}
+	for end := range file.Len() {
+		if got := Arrow(bytes.NewReader(file.Bytes()[:end])); got%3 != 0 || got > 6 {
+			t.Fatalf("its first %d bytes have %d rows", end, got)
 		}
 	}
 }
