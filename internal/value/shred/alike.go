@@ -14,9 +14,8 @@ import (
 
 // alikeRows is what a shredder keeps for addAlike.
 type alikeRows struct {
-	template.Template
-	hasTemplate  bool // it is that of the last shape
-	escapesOther bool // the shape has a string whose form escapes what is not ASCII
+	mix
+	unlisted *matcher // of the last shape, if that is not in the tree and has one
 
 	leaves []Span
 	// Where shapes change often, a try would cost more than it saves. So the rows between two tries double while these fail.
@@ -24,7 +23,15 @@ type alikeRows struct {
 	groupRows      int
 }
 
-// addAlike adds rows from the current one on that have the last shape, and returns how many.
+// matcher finds the leaves of the rows with one shape.
+type matcher struct {
+	template.Template
+	shape        *shape
+	escapesOther bool  // the shape has a string whose form escapes what is not ASCII
+	slots        []int // of its leaves in a mix
+}
+
+// addAlike adds rows from the current one on that have the last shape, or others that take turns with it, and returns how many.
 func (s *shredder) addAlike(values []Span) int {
 	const groupLeaves, leastRows, longestPause = 2048, 4, 256
 	a := &s.alike
@@ -33,8 +40,8 @@ func (s *shredder) addAlike(values []Span) int {
 	}
 	a.groupRows = min(max(a.groupRows, leastRows), max(groupLeaves/len(s.last.pieces), 32))
 	group, count := values[s.row:min(len(values), s.row+a.groupRows)], 0
-	if a.hasTemplate || s.makeTemplate() {
-		count = s.addGroup(group)
+	if last := s.matcherOfLast(); last != nil {
+		count = s.addGroup(group, last)
 	}
 	a.groupRows = 2 * count
 	if count >= leastRows {
@@ -48,36 +55,60 @@ func (s *shredder) addAlike(values []Span) int {
 	return count
 }
 
-// makeTemplate reports false if the last shape has a leaf that a template cannot find.
-func (s *shredder) makeTemplate() bool {
-	a := &s.alike
-	a.Reset()
-	a.escapesOther = false
+// matcherOfLast returns nil if the last shape has a leaf that a template cannot find.
+func (s *shredder) matcherOfLast() *matcher {
+	a, isListed := &s.alike, s.last != &s.unlisted
+	known := a.unlisted
+	if isListed {
+		known = a.find(s.last)
+	}
+	if known != nil {
+		return known
+	}
+	m := &matcher{shape: s.last}
 	for _, p := range s.last.pieces {
 		switch {
 		case p.leaf == leafJSON, p.leaf == leafText && p.form&(escapesSlash|escapesHTML) != 0:
-			return false
+			return nil
 		case p.leaf == leafText:
-			a.Add(p.text, template.String)
-			a.escapesOther = a.escapesOther || p.form&escapesUnicode != 0
+			m.Add(p.text, template.String)
+			m.escapesOther = m.escapesOther || p.form&escapesUnicode != 0
 		case p.leaf == leafEnd:
-			a.Add(p.text, template.End)
+			m.Add(p.text, template.End)
 		default:
-			a.Add(p.text, template.Word)
+			m.Add(p.text, template.Word)
 		}
 	}
-	a.hasTemplate = true
-	return true
+	if isListed {
+		a.add(m)
+	} else {
+		a.unlisted = m
+	}
+	return m
 }
 
-func (s *shredder) addGroup(group []Span) int {
+// addGroup adds the first rows of a group, and returns how many.
+func (s *shredder) addGroup(group []Span, last *matcher) int {
+	const longRun = 32
 	a := &s.alike
-	leaves, count, isASCII := a.Match(a.leaves[:0], s.text, group)
+	leaves, count, isASCII := last.Match(a.leaves[:0], s.text, group)
 	a.leaves = leaves
-	if count == 0 || !isASCII && (a.escapesOther || !utf8.Valid(s.text[group[0].From:group[count-1].To])) {
+	if mayTakeTurns := len(a.shapes) > 1 && last != a.unlisted; mayTakeTurns && count < min(len(group), longRun) {
+		return s.addMixed(group, last)
+	}
+	if count == 0 || !isASCII && (last.escapesOther || !utf8.Valid(s.text[group[0].From:group[count-1].To])) {
 		return 0
 	}
-	pieces, matched := s.last.pieces[:len(s.last.pieces)-1], count
+	count = s.addColumns(s.last.pieces[:len(s.last.pieces)-1], leaves, count)
+	s.addSameShapes(count)
+	s.pieces += count * len(s.last.pieces)
+	return count
+}
+
+// addColumns adds the leaves of some rows, which have one for each of some pieces. It stops at a row with a leaf of another kind or form, and
+// returns how many it has added.
+func (s *shredder) addColumns(pieces []*piece, leaves []Span, rows int) int {
+	count := rows
 	for i, p := range pieces {
 		if count == 0 {
 			break
@@ -94,13 +125,16 @@ func (s *shredder) addGroup(group []Span) int {
 			count = countNulls(spans, len(pieces))
 		}
 	}
-	if count < matched {
+	if count < rows {
 		s.truncate(s.row + count)
 	}
-	for range count {
+	return count
+}
+
+func (s *shredder) addSameShapes(rows int) {
+	for range rows {
 		s.batch.shapes = append(s.batch.shapes, sameShape)
 	}
-	return count
 }
 
 // countNulls returns how many of every stride'th span are null before the first that is not.

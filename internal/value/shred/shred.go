@@ -15,7 +15,7 @@
 // numbers and dictionaries, which takes little time.
 //
 //	shred.go      Shred, which follows the pieces that it predicts; plain.go is its inner loop
-//	alike.go      takes many rows with the same shape at once
+//	alike.go      takes many rows with the same shape at once; mixed.go those that take turns with a few shapes
 //	known.go      the earlier shapes, which predict a row that differs from the one before
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already; tableshapes.go has its objects, and codebook.go its dictionaries
@@ -153,7 +153,7 @@ func (s *shredder) addAll(values []Span) {
 		if added := s.addAlike(values); added > 0 {
 			s.noteValues(values[s.row:][:added])
 			s.row += added - 1
-			s.countPieces(added)
+			s.checkWidth()
 			continue
 		}
 		v := values[s.row]
@@ -168,7 +168,8 @@ func (s *shredder) addAll(values []Span) {
 			continue
 		}
 		s.noteValues(values[s.row:][:1])
-		s.countPieces(1)
+		s.pieces += len(s.last.pieces)
+		s.checkWidth()
 	}
 	s.isTooWide = s.isTooWide || !new(Schema).hasRoom(b, s.maxColumns)
 }
@@ -181,9 +182,8 @@ func (s *shredder) noteValues(values []Span) {
 	}
 }
 
-// countPieces notes that so many rows through the current one have had the last shape.
-func (s *shredder) countPieces(rows int) {
-	s.pieces += rows * len(s.last.pieces)
+// checkWidth notes whether the rows through the current one have too few leaves for their columns.
+func (s *shredder) checkWidth() {
 	s.isTooWide = len(s.batch.Columns)*s.row > maxCells(s.pieces)
 }
 
@@ -380,7 +380,7 @@ func (s *shredder) noteShape() {
 
 func (s *shredder) changeShape(to *shape) {
 	s.batch.shapes = append(grow.Room(s.batch.shapes, len(to.codes)), to.codes...)
-	s.last, s.alike.hasTemplate = to, false
+	s.last, s.alike.unlisted = to, nil
 }
 
 // finish completes the batch of the rows that were shredded.

@@ -119,3 +119,40 @@ func TestObjectsWhoseNamesAreDataGetOneColumn(t *testing.T) {
 		t.Errorf("got %s from %d columns", got[99], len(s.Fields()))
 	}
 }
+
+func TestRowsThatTakeTurnsWithAFewShapesComeBackByteForByte(t *testing.T) {
+	leaves := [][]string{{`1`, `-70`, `null`}, {`12.50`, `3.25`}, {`0.5`, `7`}, {`"a"`, `""`, `"é"`, `null`}, {`true`, `false`}, {`null`}}
+	odd := []string{`"a\/b"`, `"\u00e9"`, `1e3`, `1.500`, `"7"`, `[1]`, `{}`, "\"\xff\""}
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		type member struct{ name, kind int }
+		shapes := make([][]member, 2+r.IntN(4))
+		for i := range shapes {
+			for _, name := range r.Perm(5)[:1+r.IntN(5)] {
+				shapes[i] = append(shapes[i], member{name, (name + r.IntN(8)/7) % len(leaves)})
+			}
+		}
+		values := make([]string, 400)
+		shape := shapes[0]
+		for i := range values {
+			if r.IntN(3) == 0 {
+				shape = shapes[r.IntN(len(shapes))]
+			}
+			var members []string
+			for _, m := range shape {
+				from := leaves[m.kind]
+				if r.IntN(300) == 0 {
+					from = odd
+				}
+				members = append(members, fmt.Sprintf(`"m%d":%s`, m.name, from[r.IntN(len(from))]))
+			}
+			values[i] = "{" + strings.Join(members, ",") + "}"
+		}
+		for row, got := range rebuilt(t, new(Schema), 1000, values) {
+			mayStayWhole := got == nil && strings.Contains(values[row], "\xff")
+			if string(got) != values[row] && !mayStayWhole {
+				t.Fatalf("seed %d: got %s, want %s", seed, got, values[row])
+			}
+		}
+	}
+}
