@@ -273,6 +273,28 @@ func TestOrdinaryRowsComeInBatchesWithAllOptions(t *testing.T) {
 	}
 }
 
+func FuzzEventsBetweenOddOnesComeInBatches(f *testing.F) {
+	for seed := range uint64(tier.Rounds(f, 8, 40, 400)) {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, seed uint64) {
+		const count = 3000
+		r := rand.New(rand.NewPCG(seed, 98))
+		c := newBatchCase(r, format.Debezium)
+		c.isExport, c.format.Drop = false, slices.DeleteFunc(c.format.Drop, func(column string) bool { return column != "at" })
+		file, odd := withOddEvents(r, drawOrdinary(r, c, count), 60)
+		c.versions = [][]byte{file}
+
+		got, want := c.outcome(t, "batch_bytes=16384", "layout=columns"), c.outcome(t, "layout=rows")
+		if !slices.Equal(got, want) || strings.HasPrefix(got[0], "error") {
+			t.Fatalf("%v and %+v: batches give\n%.700q\nand rows give\n%.700q", c.topic, c.format, got, want)
+		}
+		if counts := c.paths.Counts(); counts.InBatches < count*6/10 {
+			t.Errorf("%v and %+v: of %d events and %d odd ones, %+v", c.topic, c.format, count, odd, counts)
+		}
+	})
+}
+
 func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 	const count = 20_000
 	var lines, cells strings.Builder

@@ -79,6 +79,26 @@ func drawEvents(r *rand.Rand, s *format.Settings, oddEach, count int) (text []by
 	return text
 }
 
+// withOddEvents puts an event that is read alone behind one in each so many lines of drawEvents, and returns how many these are.
+func withOddEvents(r *rand.Rand, lines []byte, each int) (text []byte, count int) {
+	for line := range bytes.Lines(lines) {
+		text = append(text, line...)
+		isUpdate := bytes.Contains(line, []byte(`op":"u"`))
+		if !isUpdate || r.IntN(each) > 0 {
+			continue
+		}
+		count++
+		if r.IntN(3) == 0 && !bytes.Contains(line, []byte("__op")) {
+			text = append(text, `{"key":{"serverName":"s"},"value":{"ts_ms":1}}`+"\n"...)
+			continue
+		}
+		last := bytes.LastIndex(line, []byte(`"c1":"`)) + len(`"c1":"`)
+		end := last + bytes.IndexByte(line[last:], '"')
+		text = fmt.Appendf(text, "%s%s%s", line[:last], pickOf(r, "__debezium_unavailable_value", `__debezium_unavailable_valu\u0065`), line[end:])
+	}
+	return text, count
+}
+
 // drawOrdinary returns a file for a case, none of whose rows is odd.
 func drawOrdinary(r *rand.Rand, c *batchCase, count int) []byte {
 	s := c.format

@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json/jsontext"
 	"slices"
 	"sync"
@@ -19,7 +20,7 @@ import (
 // envelopes. Rows fall into a few groups, within which the eventDecoder decides alike: they have the same outline, and the same op, table and
 // so on. That decoder reads one sample of each group, and the other rows differ from their sample only in their keys, values and numbers.
 // These are taken from the columns. If the columns do not give a sample the message that the decoder has given it, the chunk is read one
-// event at a time.
+// event at a time. Events that are known to need that only divide their chunk; see eventruns.go.
 
 // eventBatches is the batchSource of the lines of change events.
 type eventBatches struct {
@@ -55,8 +56,8 @@ type eventBatchDecoder struct {
 }
 
 func (d *eventBatchDecoder) DecodeBatch(chunk rows.Chunk) (rows.Batch, record.Reason) {
-	columns := chunk.(rows.ColumnChunk).Columns(d.Batching)
-	if columns == nil {
+	lines, ok := chunk.(rows.LineChunk)
+	if !ok || !bytes.HasSuffix(lines.Text(), []byte("\n")) {
 		return nil, record.OddRow
 	}
 	decoder, _ := d.decoders.Get().(*eventDecoder)
@@ -64,8 +65,16 @@ func (d *eventBatchDecoder) DecodeBatch(chunk rows.Chunk) (rows.Batch, record.Re
 		decoder = newEventDecoder(d.settings)
 	}
 	defer d.decoders.Put(decoder)
+	return d.decodeRuns(lines, decoder, min(leastRunRows, lines.Lines()/4+1))
+}
 
-	t := &eventChunk{lines: columns, decoder: decoder}
+// decodeWhole makes one batch of a chunk. If only some rows prevent that, it adds them to odd. It leaves the chunk at its first row.
+func (d *eventBatchDecoder) decodeWhole(chunk rows.ColumnChunk, decoder *eventDecoder, odd *oddRows) (rows.Batch, record.Reason) {
+	columns := chunk.Columns(d.Batching)
+	if columns == nil {
+		return nil, record.OddRow
+	}
+	t := &eventChunk{lines: columns, decoder: decoder, odd: odd}
 	draft, why := t.draft(d.sum)
 	if why != "" {
 		draft.Values.Release()
@@ -83,6 +92,7 @@ func (d *eventBatchDecoder) DecodeBatch(chunk rows.Chunk) (rows.Batch, record.Re
 type eventChunk struct {
 	lines   *rows.Columns
 	decoder *eventDecoder
+	odd     *oddRows
 
 	groups     []*eventGroup
 	groupOf    []int32       // by row
@@ -109,7 +119,7 @@ func (t *eventChunk) draft(sum record.SumKind) (*mapping.Draft, record.Reason) {
 	}
 	keys := t.keys(mapping.NewTable(d.Values, outlines))
 	if keys == nil {
-		return d, record.OddKey
+		return d, cmp.Or(t.odd.why, record.OddKey)
 	}
 	values := outlines.Reshape(func(group int) []byte { return t.groups[group].row }, nil)
 	if values == nil || !t.rememberLastDelete() {
@@ -153,7 +163,7 @@ func (t *eventChunk) findHeaders(d *mapping.Draft) bool {
 		case g.isNull && d.IsBareNull == nil:
 			d.IsBareNull = make([]bool, len(t.groupOf))
 		case g.isNull:
-		case g.event > StreamedEvent, d.Event != NoEvent && d.Event != g.event:
+		case d.Event != NoEvent && d.Event != g.event:
 			return false
 		default:
 			d.Event = g.event
@@ -243,10 +253,18 @@ func (t *eventChunk) keys(table *mapping.Table) *mapping.KeyColumn {
 		}
 		return g.oldKeyPaths
 	})
-	if oldKeys == nil || !bytes.Equal(oldKeys.Data, keys.Data) {
+	if oldKeys == nil {
 		return nil
 	}
-	return keys
+	if bytes.Equal(oldKeys.Data, keys.Data) {
+		return keys
+	}
+	for row := range t.groupOf {
+		if !bytes.Equal(oldKeys.Text(row), keys.Text(row)) {
+			t.odd.add(row, record.OddEvent)
+		}
+	}
+	return nil
 }
 
 // rememberLastDelete sets t.remembered; see events.noteDelete. It reports false if that event is unusual.
@@ -286,10 +304,11 @@ func (t *eventChunk) digest(d *mapping.Draft, sum record.SumKind) (isWhole bool)
 		d.Digests[row] = digest
 	}
 
-	isWhole = true
 	if d.Values != nil {
 		d.Values.Print(func(row int, value []byte) {
-			isWhole = isWhole && !(unsent.mayBeIn(value) && unsent.isIn(jsonscan.MaskNumbers(value)))
+			if unsent.mayBeIn(value) && unsent.isIn(jsonscan.MaskNumbers(value)) {
+				t.odd.add(row, record.UnsentColumns)
+			}
 			add(row, value)
 		})
 	}
@@ -298,5 +317,5 @@ func (t *eventChunk) digest(d *mapping.Draft, sum record.SumKind) (isWhole bool)
 			add(row, nil)
 		}
 	}
-	return isWhole
+	return len(t.odd.rows) == 0
 }

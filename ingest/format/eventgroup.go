@@ -74,7 +74,7 @@ func (t *eventChunk) paths() *envelopePaths {
 // mostGroups bounds the samples of a chunk.
 const mostGroups = 256
 
-// findGroups divides the rows into groups, or returns why they must be read one by one.
+// findGroups divides the rows into groups, or returns why some or all must be read one by one.
 func (t *eventChunk) findGroups() record.Reason {
 	outlines := t.lines.Values.Outlines()
 	deciding, groupsOf := make([][]*shred.Leaf, len(outlines.All)), make([][]int32, len(outlines.All))
@@ -101,6 +101,10 @@ func (t *eventChunk) findGroups() record.Reason {
 		}
 
 		g, why := t.sample(row, &outlines.All[outline])
+		if why == record.OddEvent || why == record.UnsentColumns {
+			t.odd.add(row, why)
+			continue
+		}
 		if why != "" || len(t.groups) == mostGroups {
 			return cmp.Or(why, record.NoColumns)
 		}
@@ -110,7 +114,7 @@ func (t *eventChunk) findGroups() record.Reason {
 		t.groupOf[row] = int32(len(t.groups))
 		t.groups, groupsOf[outline] = append(t.groups, g), append(groupsOf[outline], t.groupOf[row])
 	}
-	return ""
+	return t.odd.why
 }
 
 // decidingLeaves returns the leaves of an outline that may put its rows into different groups. Whether a line is a key and a value, or only
@@ -176,7 +180,7 @@ func (t *eventChunk) sample(row int, o *shred.Outline) (*eventGroup, record.Reas
 		return nil, record.WithSchema
 	case g.omission != nil:
 		return nil, record.UnsentColumns
-	case g.kind != rowChange, g.oldKey != nil:
+	case g.kind != rowChange, g.oldKey != nil, g.event > StreamedEvent:
 		return nil, record.OddEvent
 	}
 	g.message, g.addedTable = g.message.Clone(), bytes.Clone(g.addedTable)

@@ -50,18 +50,21 @@ func (textLineDecoder) Decode(l *textLine, row *rows.Row, _ *[]byte) {
 
 func newEventLines(text rows.Text, s *Settings) *eventLines {
 	text.SkipBytes = 0 // only a part of an event is stored
-	valueOf := func(line []byte) []byte {
-		_, value := splitLine(line, s.Unwrapped)
-		if !s.Unwrapped {
-			value = memberOf(value, "after")
-		}
-		if !isObject(value) {
-			return nil
-		}
-		return value
-	}
+	valueOf := func(line []byte) []byte { return rowOfLine(line, s.Unwrapped) }
 	lines := rows.NewPipeline(rows.OpenLines(text, valueOf), chunksAheadOf(text), func() rows.Decoder[textLine] { return textLineDecoder{} })
 	return &eventLines{rowErrors: rowErrors{s: s}, lines: lines, pauses: text.Batching.IsOn()}
+}
+
+// rowOfLine returns the row after the change of a line, or nil.
+func rowOfLine(line []byte, isUnwrapped bool) []byte {
+	_, value := splitLine(line, isUnwrapped)
+	if !isUnwrapped {
+		value = memberOf(value, "after")
+	}
+	if !isObject(value) {
+		return nil
+	}
+	return value
 }
 
 func (f *eventLines) Next(rec *Record) error {

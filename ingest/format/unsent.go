@@ -107,17 +107,22 @@ func hashOfPiece(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * 0x9e3
 
 // mayBeIn is true if isIn is, and seldom otherwise.
 func (s *sampledUnsent) mayBeIn(text []byte) bool {
-	for i := 0; s.step > 0 && i+8 <= len(text); i += s.step {
-		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 && s.exact[binary.LittleEndian.Uint64(text[i:])] {
-			if s.isWrittenIn(text) {
-				return true
-			}
-			break
-		}
+	if s.hasPiece(text) && s.isWrittenIn(text) {
+		return true
 	}
 	// Canonical JSON has other escapes than these two, and another order of the members of a decimal.
 	return s.step < 1 || bytes.IndexByte(text, '\\') >= 0 &&
 		(bytes.Contains(text, []byte(`\u`)) || bytes.Contains(text, []byte(`\/`)) || bytes.Contains(text, []byte(`scale":0}`)))
+}
+
+// hasPiece is true if isWrittenIn is, unless a value is too short to be sampled.
+func (s *sampledUnsent) hasPiece(text []byte) bool {
+	for i := 0; s.step > 0 && i+8 <= len(text); i += s.step {
+		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 && s.exact[binary.LittleEndian.Uint64(text[i:])] {
+			return true
+		}
+	}
+	return false
 }
 
 // in returns the names of the columns of a row that were not sent, in order.

@@ -24,7 +24,8 @@ type Decoder[T any] interface {
 
 // BatchDecoder makes one result of all rows of a chunk. It is safe for concurrent use, and can be compared with ==.
 type BatchDecoder interface {
-	// DecodeBatch returns nil and the reason if the rows must be taken one by one. It may leave the chunk at any row.
+	// DecodeBatch returns nil and the reason if the rows must be taken one by one. It may leave the chunk at any row. It returns
+	// Stretches if that is true of only some rows.
 	DecodeBatch(Chunk) (Batch, input.Reason)
 }
 
@@ -78,7 +79,9 @@ func (p *Pipeline[T]) Next() (*T, error) {
 		switch part := p.current; {
 		case p.isPeeked:
 			p.isPeeked = false
-			p.backOff()
+			if part == nil || !part.isDivided {
+				p.backOff()
+			}
 		case part != nil && !part.isDone:
 			part.fill()
 		default:
@@ -138,6 +141,11 @@ func (p *Pipeline[T]) TakeBatch() {
 // advance makes the next chunk the current one. After the last, there is none.
 func (p *Pipeline[T]) advance() {
 	done := p.current
+	if done != nil && len(done.later) > 0 {
+		p.results = nil
+		done.nextStretch()
+		return
+	}
 	p.current, p.results = nil, nil
 	if done != nil && done.isLarge() { // its memory must be free while the next chunk is read
 		*done = part[T]{decoder: p.newDecoder()}
@@ -197,7 +205,9 @@ func (p *Pipeline[T]) read(b *part[T]) *part[T] {
 	if b == nil {
 		b = &part[T]{decoder: p.newDecoder()}
 	}
-	if b.chunk, p.err = p.file.Next(b.chunk); p.err != nil {
+	b.whole, p.err = p.file.Next(b.whole)
+	b.chunk, b.later, b.isDivided = b.whole, nil, false
+	if p.err != nil {
 		return nil
 	}
 	b.bytes, b.triedBy, b.hasRows, b.isDone = b.chunk.Bytes(), nil, false, false
@@ -214,8 +224,12 @@ func (p *Pipeline[T]) Close() {
 
 // part holds the results of a chunk, or of a part of it.
 type part[T any] struct {
-	chunk Chunk
-	bytes int // of the chunk
+	whole Chunk     // as the file has returned it
+	bytes int       // of that
+	chunk Chunk     // whole, or the current one of its stretches
+	later Stretches // that follow chunk
+
+	isDivided bool // so some of its rows are in batches
 
 	decoder Decoder[T]
 	row     Row
@@ -237,6 +251,21 @@ func (b *part[T]) tryBatch(d BatchDecoder) {
 	b.chunk.Rewind()
 	b.batch, b.reason = d.DecodeBatch(b.chunk)
 	b.triedBy, b.hasRows = d, false
+	if stretches, ok := b.batch.(Stretches); ok {
+		for i := range stretches {
+			stretches[i].triedBy = d
+		}
+		b.later, b.isDivided = append(stretches, b.later...), true
+		b.nextStretch()
+	}
+}
+
+// nextStretch makes the first of the later stretches the chunk.
+func (b *part[T]) nextStretch() {
+	s := b.later[0]
+	b.later[0], b.later = Stretch{}, b.later[1:]
+	b.chunk, b.batch, b.reason, b.triedBy = s.Chunk, s.Batch, s.Why, s.triedBy
+	b.hasRows, b.isDone = false, false
 }
 
 func (b *part[T]) dropBatch() {
