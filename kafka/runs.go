@@ -9,7 +9,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
-	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -93,7 +92,7 @@ func (m *merger) collect(b rows.Batching) {
 	}
 	next := &run{offer: appender.Offer{Why: record.ShortRun}}
 	r.list = append(r.list, next)
-	most := min(shred.BatchBytesOf(b.Setting, m.waiting[0].queue[0].Value), b.MostBytes/2)
+	most := plain.FullBytes(b, m.waiting[0].queue[0].Value)
 	var size int64
 	var alike plain.Run
 	for size < most && r.stepErr == nil && m.isPlain(b) && m.mayRetire() {

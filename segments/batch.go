@@ -15,7 +15,7 @@ import (
 // Batch is the messages of one record batch before they have positions. So any goroutine can prepare it, and
 // Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
 //
-// It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
+// It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry unless they bring their positions. If one belongs to a transaction, all do.
 // A batch of Picks.Batches is the exception: it has any rows, with their positions.
 type Batch struct {
 	// IsOfSnapshot says that the rows are a copy of a table. Few of them will be superseded soon, so a compaction will keep their segment
@@ -83,11 +83,16 @@ func (b *Batch) Add(m *Message) {
 	b.bytes += m.Bytes()
 }
 
-// AddPublished is Add for a message that keeps its publish time. A batch has only such messages, or none.
+// AddPublished is Add for a message that keeps its publish time. A batch has only such messages, or none. The message also keeps its
+// position, unless that is None. Then all have one, and these increase within one ledger.
 func (b *Batch) AddPublished(m *Message) {
 	b.Add(m)
 	b.columns.arrays[columnPublish].add64(int64(m.PublishTime))
 	b.last.PublishTime = m.PublishTime
+	if !m.Position.IsNone() {
+		b.columns.addPosition(m)
+		b.last.Position, b.last.BatchSize = m.Position, m.BatchSize
+	}
 }
 
 // Finish shreds the values of a batch that has rows, for a topic with a setting of batch_bytes.
@@ -156,12 +161,14 @@ func (b *Batch) Header(row int, m *Message) {
 // Release frees the memory of a batch that no Writer has taken.
 func (b *Batch) Release() { b.release(b.bytes) }
 
-// AppendBatch adds the rows of a finished batch as the entries from first on, with one publish time unless they have their own. The writer
+// AppendBatch adds the rows of a finished batch as the entries from first on and with one publish time, unless they have their own. The writer
 // has LayoutColumns. It takes the batch over, unless it returns an error.
 func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) error {
 	head, tail := &rows.first, &rows.last
-	head.Position, head.BatchSize = first, 1
-	tail.Position, tail.BatchSize = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1
+	if !rows.columns.hasPositions() {
+		head.Position, head.BatchSize = first, 1
+		tail.Position, tail.BatchSize = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1
+	}
 	rows.publish(published)
 	rows.ledgers = []Ledger{ledgerOf(head, tail, rows.tally.maxPublish)}
 	if err := w.appendBatch(rows); err != nil {

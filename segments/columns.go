@@ -59,13 +59,17 @@ var little = binary.LittleEndian
 
 // add appends one row.
 func (c *columns) add(m *Message) {
+	c.addPosition(m)
+	c.arrays[columnPublish].add64(int64(m.PublishTime))
+	c.addContents(m)
+}
+
+func (c *columns) addPosition(m *Message) {
 	a := &c.arrays
 	a[columnLedger].add64(m.Position.Ledger)
 	a[columnEntry].add64(m.Position.Entry)
 	a[columnBatchIndex].add32(m.Position.Batch)
 	a[columnBatchSize].add32(m.BatchSize)
-	a[columnPublish].add64(int64(m.PublishTime))
-	c.addContents(m)
 }
 
 // setPlaces gives rows that have only their contents the entries from a position on, and one publish time unless they have their own.

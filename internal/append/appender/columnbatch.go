@@ -157,8 +157,7 @@ func (a *Appender) passBatch(ctx context.Context, b *record.ColumnBatch, isStore
 
 // addBatch is Add for the records of a batch.
 func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
-	m, _ := b.Rows.Ends()
-	first, err := a.tail.assignAll(len(b.Lines), m.Txn)
+	first, err := a.tail.placeAll(b)
 	if err != nil {
 		return err
 	}
@@ -190,15 +189,38 @@ func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
 		if renewsKeys {
 			a.followStale(&rec)
 		}
-		a.segment.draft.Note(&rec, segments.At(first.Ledger, first.Entry+int64(row)))
+		entry := segments.At(first.Ledger, first.Entry+int64(row))
+		if b.IDs != nil {
+			entry = b.IDs[row].At.EntryPosition()
+		}
+		a.segment.draft.Note(&rec, entry)
+	}
+	for row, id := range b.IDs {
+		b.Rows.Header(row, message)
+		rec.ID.V = id.At
+		a.segment.noteTimes(&rec, a.tail.now)
 	}
 	a.segment.noteBatch(b)
 	return a.segment.writer.AppendBatch(b.Rows, first, a.tail.now)
 }
 
-// assignAll finds places for so many records without offsets, and returns the first. The others are the entries that follow it.
-func (t *tail) assignAll(records int, txn segments.Null[segments.TxnID]) (segments.Position, error) {
-	first, err := t.assign(segments.Null[int64]{})
+// placeAll finds the places of the records of a batch, and returns the first. Without ids, the others are the entries that follow it.
+func (t *tail) placeAll(b *record.ColumnBatch) (segments.Position, error) {
+	var rec Record
+	b.Record(0, make([]segments.Message, 1), &rec)
+	if b.IDs != nil {
+		for _, id := range b.IDs {
+			rec.ID.V, rec.Messages[0].BatchSize = id.At, id.BatchSize
+			if _, err := t.place(&rec); err != nil {
+				return segments.None, err
+			}
+		}
+		return b.IDs[0].At, nil
+	}
+
+	m, _ := b.Rows.Ends()
+	records, txn := len(b.Lines), m.Txn
+	first, err := t.assign(rec.Offset)
 	if err == nil && txn.Valid {
 		err = t.txns.Add(txn.V, first, t.before)
 	}
@@ -218,6 +240,7 @@ func (t *tail) assignAll(records int, txn segments.Null[segments.TxnID]) (segmen
 func (s *segment) noteBatch(b *record.ColumnBatch) {
 	s.messages += int64(len(b.Lines))
 	o := origin{rows: 1, event: b.Event, timing: b.Timing, isChange: b.IsChange}
+	o.hasID, o.hasOffset, o.isCopy = b.IDs != nil, b.HasOffsets, b.IsCopy
 	if b.IsBareNull == nil && b.LastLine()-b.Lines[0] == int64(len(b.Lines)-1) {
 		o.line, o.repeats = b.Lines[0], uint32(len(b.Lines)-1)
 		s.origins = append(s.origins, o)

@@ -26,6 +26,8 @@ type offsets struct {
 
 	late   []appender.Record // markers of open transactions past the end of the log
 	legacy *legacyOffsets    // nil unless release 0.1.0 has created the topic
+
+	ahead recordsAhead // see offsetbatches.go
 }
 
 const adviceForOffsets option.Text = "if this is a new file, or a topic that was created again, use a new {source NAME}"
@@ -68,7 +70,7 @@ func (c *offsets) compare(found manifest.Fingerprint) error {
 func (c *offsets) next(ctx context.Context, from *Stream, rec *appender.Record) error {
 	end := c.settings.Log.End
 	for {
-		err := from.decode(rec)
+		err := c.ahead.decode(from, rec)
 		isRecord := err == nil || errors.Is(err, format.ErrBadRecord)
 		isPastEnd := isRecord && rec.Offset.Valid && end.Valid && rec.Offset.V >= end.V
 		switch {

@@ -123,6 +123,9 @@ func (s *Stream) Next(ctx context.Context, rec *appender.Record) error {
 
 // PeekBatch implements appender.BatchReader.
 func (s *Stream) PeekBatch() (offer appender.Offer) {
+	if c, ok := s.streamCursor.(*offsets); ok {
+		return c.peekBatch(s)
+	}
 	var kind record.SumKind
 	switch {
 	case s.decoder == nil:
@@ -148,6 +151,10 @@ func (s *Stream) PeekBatch() (offer appender.Offer) {
 
 // TakeBatch implements appender.BatchReader.
 func (s *Stream) TakeBatch(b *record.ColumnBatch) {
+	if c, ok := s.streamCursor.(*offsets); ok {
+		c.takeBatch()
+		return
+	}
 	s.decoder.TakeBatch()
 	s.endsBadly = false
 	if s.lines != nil {

@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -20,6 +22,11 @@ func (r *Record) CanBeInBatch(mostBytes int64) bool {
 func (r *Record) Bytes() int64 {
 	m := segments.Message{Key: r.Key, Value: r.Value, Properties: r.Headers}
 	return m.Bytes()
+}
+
+// FullBytes returns the size at which a run that begins with a value is full.
+func FullBytes(b rows.Batching, value []byte) int64 {
+	return min(shred.BatchBytesOf(b.Setting, value), b.MostBytes/2)
 }
 
 // Run is what the records of one batch must agree in. The zero value has no records.

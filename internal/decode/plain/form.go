@@ -19,6 +19,14 @@ const mostForms = 32
 
 // Of returns the form of a record that was read without an error, or nil if it is not plain.
 func (f *Forms) Of(rec *record.Record) *Form {
+	if rec.ID.Valid || rec.Copy.Valid || (len(rec.Messages) == 1 && rec.Messages[0].BatchSize != 1) {
+		return nil
+	}
+	return f.ofPlaced(rec)
+}
+
+// ofPlaced is Of for a caller that keeps the message id of the record.
+func (f *Forms) ofPlaced(rec *record.Record) *Form {
 	if isUnusual(rec) {
 		return nil
 	}
@@ -40,11 +48,11 @@ func isUnusual(rec *record.Record) bool {
 		return true
 	}
 	m, notes := &rec.Messages[0], record.NotesOf(rec)
-	hasOddMessage := m.OrderingKey != nil || m.Exactness != segments.Exact || m.Position != segments.None || m.BatchSize != 1
+	hasOddMessage := m.OrderingKey != nil || m.Exactness != segments.Exact || m.Position != segments.None
 	isIncomplete := len(rec.Unsent) > 0 || len(rec.Omissions) > 0 || rec.Missing != nil || rec.Unended || rec.WasRefused
 	isInDoubt := rec.Skip != nil || rec.Skipped > 0 || rec.HasOtherUnit || rec.HasCounter || record.NeedsPlace(rec)
 	changesOthers := rec.Truncates != nil || notes.TruncatesIn != nil || len(notes.StaleKeys) > 0
-	hasOwnPlace := rec.ID.Valid || rec.Copy.Valid || rec.Text != nil || notes.Place != "" || notes.Skipped != nil
+	hasOwnPlace := rec.Text != nil || notes.Place != "" || notes.Skipped != nil
 	return hasOddMessage || isIncomplete || isInDoubt || changesOthers || hasOwnPlace
 }
 

@@ -5,8 +5,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message without a
-// position or a sequence, and without an empty value. They agree in their transaction, and in all that is not in the message.
+// ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message, which no
+// producer can make a duplicate, and whose value is not empty. They agree in their transaction, and in all that is not in the message.
 //
 // It is never the only way to these records: a reader whose batch is not taken returns them one by one.
 type ColumnBatch struct {
@@ -18,6 +18,11 @@ type ColumnBatch struct {
 	Timing   Timing
 	IsChange bool
 	Event    EventKind
+
+	// Where the records are in their log. Without offsets or ids, the appender chooses their positions.
+	HasOffsets bool // each has the Offset before its Line, and these follow each other without a gap
+	IsCopy     bool // each has a Record.Copy
+	IDs        []ID // of each row, which Rows has as well; they increase within one ledger. It may be nil
 
 	// IsBareNull marks the rows that are no events, but the nulls between them; see Record.HasBareNull. It may be nil.
 	IsBareNull []bool
@@ -32,6 +37,12 @@ type ColumnBatch struct {
 	LastRaw    []byte   // Record.Raw of the last row
 }
 
+// ID is the Record.ID of a message, with the size of its entry.
+type ID struct {
+	At        segments.Position
+	BatchSize int32
+}
+
 // LastLine returns the Line of the last record.
 func (b *ColumnBatch) LastLine() int64 { return b.Lines[len(b.Lines)-1] }
 
@@ -40,6 +51,13 @@ func (b *ColumnBatch) Record(row int, m []segments.Message, rec *Record) {
 	*rec = Record{}
 	rec.Line, rec.Messages = b.Lines[row], m
 	rec.Types, rec.Timing, rec.IsChange, rec.Event = b.Types, b.Timing, b.IsChange, b.EventOf(row)
+	rec.Copy.Valid = b.IsCopy
+	if b.HasOffsets {
+		rec.Offset = segments.Some(rec.Line - 1)
+	}
+	if b.IDs != nil {
+		rec.ID = segments.Some(b.IDs[row].At)
+	}
 }
 
 // EventOf returns the Record.Event of a row.

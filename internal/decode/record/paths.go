@@ -57,6 +57,12 @@ const (
 	// Of a broker.
 	OddMessage Reason = "a message is bad, empty, large or untimed, has a warning, or is an event that needs earlier rows"
 	ShortRun   Reason = "too few messages of one schema follow each other before an unusual one, or before the end"
+
+	// Of a single partition of Kafka, and of Pulsar.
+	FirstOffsets  Reason = "the first new record of a partition is read alone, and so are those that the topic has"
+	InTransaction Reason = "the records of a single partition belong to transactions"
+	OffsetGap     Reason = "the offsets of a single partition have gaps"
+	OtherIDs      Reason = "an entry of Pulsar needs more ids than it has, or the topic has passed some of them"
 )
 
 // Paths counts the records of each path. The zero value is ready to use. It is safe for concurrent use, and a nil one counts nothing.

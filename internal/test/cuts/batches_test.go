@@ -8,11 +8,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -43,43 +41,37 @@ func (s *stream) maybe(options ...string) {
 }
 
 // A topic with layout=rows takes no batches, so it is the oracle.
-func TestBatchesFromKafkaEqualTheirRowsWithAllOptions(t *testing.T) {
-	for name, generate := range map[string]func(*stream){
-		"events": (*stream).events, "events in Avro": (*stream).avroEvents, "rows": (*stream).rows, "rows in Avro": (*stream).avroRows,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var inBatches, oneByOne int64
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
-				seed := *firstSeed + i
-				s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
-				generate(s)
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					batched, single := s.compare(t)
-					inBatches, oneByOne = inBatches+batched, oneByOne+single
-				})
-			}
-			if inBatches <= oneByOne {
-				t.Errorf("only %d records came in batches, and %d one by one", inBatches, oneByOne)
-			}
-		})
+func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
+	for logName, open := range brokerLogs {
+		for name, generate := range map[string]func(*stream){
+			"events": (*stream).events, "events in Avro": (*stream).avroEvents, "rows": (*stream).rows, "rows in Avro": (*stream).avroRows,
+		} {
+			t.Run(name+" from "+logName, func(t *testing.T) {
+				t.Parallel()
+				var inBatches, oneByOne int64
+				for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
+					seed := *firstSeed + i
+					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
+					generate(s)
+					t.Run(fmt.Sprint(seed), func(t *testing.T) {
+						batched, single := s.compare(t, open(t, s))
+						inBatches, oneByOne = inBatches+batched, oneByOne+single
+					})
+				}
+				t.Logf("%d records came in batches, and %d one by one", inBatches, oneByOne)
+				if inBatches <= oneByOne {
+					t.Error("most records must come in batches")
+				}
+			})
+		}
 	}
 }
 
-func (s *stream) compare(t *testing.T) (inBatches, oneByOne int64) {
-	partitions := 1 + s.IntN(3)
-	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(int32(partitions), "k"))
-	defer cluster.Close()
-	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("k"), kgo.ProducerBatchMaxBytes(16<<10))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-
+func (s *stream) compare(t *testing.T, log brokerLog) (inBatches, oneByOne int64) {
 	setting := pick(s.Rand, "fold: last", "fold: last", "order: event_time", "fold: partial", "fold: first", "fold: all")
 	start := func(layout string) *world {
 		w := &world{pipelinetest.NewWorld(t, ""), s.Rand}
-		from := fmt.Sprintf("from: 'kafka://%s/k'", cluster.ListenAddrs()[0])
+		from := log.from
 		if s.schemas != nil {
 			from += w.registry(s.schemas...)
 		}
@@ -88,16 +80,10 @@ func (s *stream) compare(t *testing.T) (inBatches, oneByOne int64) {
 	}
 	oracle, batched := start("layout: rows"), start("batch_bytes: 1KiB, segment_bytes: "+pick(s.Rand, "64KiB", "1MiB"))
 
-	sent := time.Now().Add(-streamAge)
 	for part := range slices.Chunk(s.records, 400+s.IntN(streamRecords)) {
-		var records []*kgo.Record
-		for _, r := range part {
-			sent = sent.Add(time.Duration(s.IntN(2)) * time.Millisecond)
-			records = append(records, &kgo.Record{Key: r.key, Value: r.value, Timestamp: sent})
-		}
-		oracle.Must(client.ProduceSync(t.Context(), records...).FirstErr())
-		want, _ := oracle.syncAndDescribe()
-		got, report := batched.syncAndDescribe()
+		log.send(part)
+		want, _ := oracle.syncAndDescribe(log)
+		got, report := batched.syncAndDescribe(log)
 		for i := range max(len(got), len(want)) {
 			if i >= min(len(got), len(want)) || got[i] != want[i] {
 				t.Fatalf("%s\nline %d is\n%q, want\n%q", batched.Text, i, got[min(i, len(got)-1)], want[min(i, len(want)-1)])
@@ -113,10 +99,45 @@ func (s *stream) compare(t *testing.T) (inBatches, oneByOne int64) {
 	return inBatches, oneByOne
 }
 
+// The import that loses a commit adds its batches again, or finds that the other one has their records.
+func TestRivalImportsAddEachRecordOfTheirBatchesOnce(t *testing.T) {
+	for name, open := range brokerLogs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 2, 12, 100)) {
+				s := &stream{Rand: rand.New(rand.NewPCG(uint64(*firstSeed+i), 98))}
+				log, w := open(t, s), &world{pipelinetest.NewWorld(t, ""), s.Rand}
+				w.reads(log.from + ", set: {batch_bytes: 1KiB, segment_bytes: 32KiB}")
+				var sent []string
+				for n := range streamRecords {
+					s.records = append(s.records, record{fmt.Append(nil, n), fmt.Appendf(nil, `{"n":%d}`, n)})
+					sent = append(sent, fmt.Sprint(n))
+				}
+				log.send(s.records[:10])
+				w.Must(w.cycle())
+				log.send(s.records[10:])
+
+				var rivals sync.WaitGroup
+				for range 2 {
+					rivals.Go(func() { _, _ = w.Try(w.Context(), pipeline.Env{}) }) // the next cycle finishes what they leave
+				}
+				rivals.Wait()
+				w.syncAndDescribe(log)
+				var stored []string
+				for m, err := range source.Read(w.Context(), w.Topic("t"), readerlib.Options{}) {
+					w.Must(err)
+					stored = append(stored, string(m.Key))
+				}
+				w.Equal("the keys", slices.Sorted(slices.Values(stored)), slices.Sorted(slices.Values(sent)))
+			}
+		})
+	}
+}
+
 const refusal = "refused"
 
 // syncAndDescribe runs a cycle, and returns all that does not depend on where segments end. How much a refused cycle commits does.
-func (w *world) syncAndDescribe() (lines []string, _ pipeline.Report) {
+func (w *world) syncAndDescribe(log brokerLog) (lines []string, _ pipeline.Report) {
 	report, err := w.Try(w.Context(), pipeline.Env{})
 	w.Must(err)
 	if errors.Join(report.Errors()...) != nil && w.cycle() != nil {
@@ -125,14 +146,22 @@ func (w *world) syncAndDescribe() (lines []string, _ pipeline.Report) {
 	o := w.outcome("")
 	types, err := w.Latest("t").DeclaredTypes(w.Context())
 	w.Must(err)
-	lines = append(lines, fmt.Sprint(o.doubts), fmt.Sprint(types))
+	lines = append(lines, fmt.Sprint(o.doubts), fmt.Sprint(types), w.cursorOf(w.Latest("t")))
+	var messages []segments.Message
 	for m, err := range source.Read(w.Context(), w.Topic("t"), readerlib.Options{}) {
 		w.Must(err)
+		messages = append(messages, m.Clone())
 		if time.Since(m.PublishTime.Time()) < streamAge/2 { // a job has made it, at its own time
 			m.PublishTime = 0
 		}
-		m.Position = segments.None
+		if !log.keepsPositions {
+			m.Position = segments.None
+		}
+		lines = append(lines, fmt.Sprint(m.Position, m.BatchSize, m.Producer, m.Sequence, m.Epoch))
 		lines = append(lines, fmt.Sprintf("%s %d %v %v %d %v %s", textOf(&m, false), m.Kind, m.PublishTime, m.EventTime, m.EventNanos, m.Change, m.Properties))
+	}
+	if log.isPassed != nil {
+		w.checkCursors(log, messages)
 	}
 	return append(lines, o.rows...), report
 }

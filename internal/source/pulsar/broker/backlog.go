@@ -65,16 +65,17 @@ func (p *partition) backlog(ctx context.Context) (b backlog, _ error) {
 	return b, err
 }
 
-// entriesLeft returns at least how many entries the pass has left of those that it had to take.
-func (m *merger) entriesLeft() (n int64) {
+// entriesBeyond returns at least how many entries the pass has left of those that it had to take.
+func (m *merger) entriesBeyond(cursors []manifest.PulsarPartition) (n int64) {
 	for _, l := range m.lanes {
-		read := wholeThrough(l.cursor)
+		cursor := cursors[l.number]
+		read := wholeThrough(cursor)
 		end := l.end
 		if end.After(l.goal) {
 			end = l.goal
 		}
 		switch {
-		case l.cursor.IsCompacted:
+		case cursor.IsCompacted:
 			n += max(1, end.Entry+1)
 		case !end.After(read):
 		case end.Ledger == read.Ledger:

@@ -36,9 +36,12 @@ type merger struct {
 
 	lanes   []*lane // by partition
 	waiting []*lane // those with records, in order
-	taken   *queued // by the last Next; it is still the first record of the first lane
+	taken   *queued // since the last step; it is still the first record of the first lane
+	ahead   runAhead
 	records int64
 	bytes   int64
+
+	isRenumbered bool // the record of the last Next; see batch.go
 
 	marked       manifest.Merged
 	markedDoubts []manifest.Doubt
@@ -74,7 +77,7 @@ func (m *merger) Load(ctx context.Context, a *appender.Appender) (err error) {
 func (m *merger) keepsIDs() bool { return !m.state.IsPartitioned }
 
 func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
-	m.run, m.through = a, a.Version().Last
+	m.run, m.through, m.ahead.ctx = a, a.Version().Last, ctx
 	m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version())
 	if err != nil {
 		return err
@@ -142,6 +145,10 @@ func (m *merger) takeOver(ctx context.Context) error {
 
 // raise notes a doubt, which is committed with the cursor that has passed its cause.
 func (m *merger) raise(d manifest.Doubt) {
+	if m.ahead.isCollecting {
+		m.ahead.doubts = append(m.ahead.doubts, d)
+		return
+	}
 	switch {
 	case d.Kind != manifest.DoubtBeginning:
 	case len(m.partitions) == 1: // the order of its entries shows whether a snapshot is whole
@@ -167,7 +174,8 @@ func (m *merger) enter(ctx context.Context, l *lane) error {
 	return nil
 }
 
-func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
+// step passes the record that was taken, so that the next one is the first of the first lane. It returns io.EOF at the end of the pass.
+func (m *merger) step(ctx context.Context) error {
 	if m.taken != nil && !m.taken.passDelete() {
 		l := m.waiting[0]
 		m.checkTruncation(m.taken)
@@ -183,6 +191,22 @@ func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
 	if !slices.ContainsFunc(m.waiting, (*lane).isBehind) {
 		return io.EOF
 	}
+	return nil
+}
+
+func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
+	if m.nextOfRun(rec) {
+		m.isRenumbered = false
+		rec.ID.Valid = m.keepsIDs() && m.run.HasRoomAt(rec.ID.V)
+		return nil
+	}
+	if !m.ahead.hasStep {
+		m.ahead.stepErr = m.step(ctx)
+	}
+	m.ahead.hasStep = false
+	if m.ahead.stepErr != nil {
+		return m.ahead.stepErr
+	}
 	l := m.waiting[0]
 	if l.needsRoom && m.run.HasRoomAt(l.entry.At) {
 		l.needsRoom = false
@@ -191,7 +215,7 @@ func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
 		}
 	}
 	m.records++
-	m.taken = &l.queue[0]
+	m.taken, m.isRenumbered = &l.queue[0], l.numbers.size > 0
 	*rec = m.taken.Record
 	rec.Line = m.records
 	if len(m.taken.deletes) > 0 {
@@ -234,7 +258,7 @@ func (m *merger) Admit(_ context.Context, rec *appender.Record) error {
 	if rec.ID.Valid {
 		return nil
 	}
-	if m.waiting[0].numbers.size > 0 && len(rec.Messages) > 0 {
+	if m.isRenumbered && len(rec.Messages) > 0 {
 		return ingest.ErrSourceMoved // the guard may have changed the keys for which the later deletes of the batch were made
 	}
 	for i := range rec.Messages {
@@ -243,24 +267,35 @@ func (m *merger) Admit(_ context.Context, rec *appender.Record) error {
 			message.BatchSize = 1
 		}
 		if m.keepsIDs() {
-			message.Properties = append(slices.Clip(message.Properties), segments.Property{Key: IDProperty, Value: []byte(rec.Copy.V.ID.String())})
+			message.Properties = withID(message.Properties, rec.Copy.V.ID)
 		}
 	}
 	return nil
 }
 
-// Mark notes the cursors before the record that Next has returned last.
+// withID returns the properties of a message that cannot keep its id.
+func withID(sent []segments.Property, id segments.Position) []segments.Property {
+	return append(slices.Clip(sent), segments.Property{Key: IDProperty, Value: []byte(id.String())})
+}
+
+// Mark notes the cursors before the record that Next has returned last, or before the batch that PeekBatch offers.
 func (m *merger) Mark() {
 	state := m.state
-	state.Partitions = nil
-	for _, p := range m.partitions {
-		state.Partitions = append(state.Partitions, p.cursor)
-	}
+	state.Partitions = m.cursors()
+	m.ahead.takeBack(&state)
 	m.marked = manifest.Merged{
 		Name: m.stored.Name, Turn: m.stored.Turn + 1, Topic: m.name, Pulsar: &state,
-		Lag: manifest.Lag{At: m.run.Now().UTC(), Records: m.entriesLeft()},
+		Lag: manifest.Lag{At: m.run.Now().UTC(), Records: m.entriesBeyond(state.Partitions)},
 	}
 	m.markedDoubts, m.doubts = append(m.markedDoubts, m.doubts...), nil
+}
+
+// cursors returns the present cursor of each partition.
+func (m *merger) cursors() (all []manifest.PulsarPartition) {
+	for _, p := range m.partitions {
+		all = append(all, p.cursor)
+	}
+	return all
 }
 
 func (m *merger) Save(to *manifest.Append, hasRows bool) appender.Urgency {
@@ -282,7 +317,7 @@ func (m *merger) acknowledge(ctx context.Context) error {
 	if m.to.Env.ResyncOf != nil {
 		return nil
 	}
-	hasStoredDoubts := len(m.doubts) == 0 && len(m.markedDoubts) == 0
+	hasStoredDoubts := len(m.doubts) == 0 && len(m.markedDoubts) == 0 && len(m.ahead.doubts) == 0
 	for number, stored := range m.stored.Pulsar.Partitions {
 		if err := m.partitions[number].acknowledge(ctx, stored, hasStoredDoubts); err != nil {
 			return fmt.Errorf("the messages are stored, but not acknowledged: %w", err)

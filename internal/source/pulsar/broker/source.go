@@ -60,7 +60,7 @@ func (t *topic) importToEnd(ctx context.Context, to *source.Import, unproven []s
 			return err
 		}
 		held, err := m.heldBack(ctx)
-		to.Result.Lag = source.Lag{IsKnown: true, Records: m.entriesLeft() + held}
+		to.Result.Lag = source.Lag{IsKnown: true, Records: m.entriesBeyond(m.cursors()) + held}
 		stillUnproven = m.leftUnproven()
 		return err
 	})
