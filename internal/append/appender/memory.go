@@ -18,7 +18,7 @@ import (
 // only if the topic lacks it.
 
 // omittedValue stands in a reject for a value that did not fit. To keep the value would take the memory that is lacking.
-var omittedValue = []byte("(not kept, because it does not fit into the memory limit)")
+var omittedValue = []byte(record.OmittedValue)
 
 var errOmittedValue = errors.New("it is a reject without its value; import the record from its source, with more memory")
 

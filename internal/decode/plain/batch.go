@@ -15,7 +15,8 @@ import (
 // CanBeInBatch reports whether a batch of some size can have the record. An empty value deletes in some topics.
 func (r *Record) CanBeInBatch(mostBytes int64) bool {
 	isEmpty := len(r.Value) == 0 && (r.Value != nil || r.Key == nil)
-	return r.Form != nil && r.Published != record.Untimed && !isEmpty && r.Bytes() <= mostBytes/4
+	mayBeBad := string(r.Value) == record.OmittedValue
+	return r.Form != nil && r.Published != record.Untimed && !isEmpty && !mayBeBad && r.Bytes() <= mostBytes/4
 }
 
 // Bytes returns the size of the message (segments.Message.Bytes).

@@ -194,6 +194,9 @@ type LogPlace struct {
 	ID        segments.Position
 }
 
+// OmittedValue is the value of a reject whose own value did not fit into the memory. A source that brings it back has a bad record.
+const OmittedValue = "(not kept, because it does not fit into the memory limit)"
+
 // Untimed is the PublishTime of a message that has none.
 const Untimed segments.Millis = math.MinInt64
 
