@@ -76,7 +76,7 @@ func TestJobsSucceedIfHalfOfAllRequestsAreRefused(t *testing.T) {
 			w.SyncWith(pipeline.Env{Store: store, Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}, "stock:synced")
 		},
 		"backfill": func(w *world, store objstore.Store) {
-			p := *w.SyncWith(pipeline.Env{Store: store, Only: "stock", PlansBackfill: true, Tasks: 2}, "")[0].Backfill
+			p := w.SyncWith(pipeline.Env{Store: store, Only: "stock", PlansBackfill: true, Tasks: 2}, "")[0].Backfill.Plan
 			for _, round := range p.Rounds() {
 				for _, index := range round {
 					w.Must(w.TryTask(w.Context(), store, "stock", p, index))
