@@ -29,6 +29,9 @@ type splitNotes struct {
 
 	PartlyRead partlyReadFiles `json:"partly_read,omitempty"` // changes
 
+	// Unfinished has the file of a piece that is not its last. That file is partly read if the backfill ends behind this split.
+	Unfinished partlyReadFiles `json:"unfinished,omitempty"`
+
 	// These are for the summary. Covered is nil if a file differs from the listing of the plan, or was not read to its end.
 	Summary *summary  `json:"summary,omitempty"` // before the backfill; only of the first split
 	Covered *coverage `json:"covered,omitempty"`
@@ -80,6 +83,9 @@ func (e *execution) notes(what *fileSplit) splitNotes {
 		n.Mark = []byte(ordered(p.added)[len(p.added)-1].ID)
 	}
 	endsWithinFile := what.Piece != nil && !what.Piece.IsLast
+	if endsWithinFile {
+		n.Unfinished = partlyReadFiles{p.records[0].id: {Size: what.Files[0].Size}}
+	}
 	for i, planned := range what.Files {
 		f := e.listing.Files[i]
 		isAsListed := f.Size == planned.Size && f.stamp == planned.Stamp && f.changed == planned.Changed
@@ -99,6 +105,7 @@ type join struct {
 	width      int
 	headings   newHeadings
 	partlyRead partlyReadFiles
+	unfinished partlyReadFiles // of the last split
 
 	summary summary
 	marks   []string
@@ -126,6 +133,7 @@ func (j *join) Add(notes jsontext.Value) (cut string, _ error) {
 		j.headings.add(heading{columns: n.TableColumns}, h.heading())
 	}
 	maps.Copy(j.partlyRead, n.PartlyRead)
+	j.unfinished = n.Unfinished
 	if n.Summary != nil {
 		j.summary = *n.Summary
 	}
@@ -146,6 +154,7 @@ func (j *join) Add(notes jsontext.Value) (cut string, _ error) {
 func (j *join) Finish(ctx context.Context, to *source.Import) error {
 	t := &target{Import: to, headings: j.headings, isStaged: true}
 	t.job().nameSource()
+	maps.Copy(j.partlyRead, j.unfinished)
 	if err := t.savePartlyRead(ctx, j.partlyRead); err != nil {
 		return err
 	}
