@@ -40,3 +40,61 @@ func TestABackfillThatEndsWithinAFileKnowsThatItsRestIsMissing(t *testing.T) {
 		})
 	}
 }
+
+func TestABackfillEndsAtAFileThatWasWrittenIfItsTimeMatters(t *testing.T) {
+	t.Run("file-order time", func(t *testing.T) {
+		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: time}]")
+		w.putAt(1, "x.csv", "I,a,old")
+		w.putAt(2, "y.csv", "U,a,middle")
+		p := w.Plan("t", 2)
+		w.putAt(3, "x.csv", "I,a,old U,a,new")
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Commit("t", p)
+		w.Has("t", "a=new")
+	})
+	t.Run("names that tell no order", func(t *testing.T) {
+		w := newWorld(t, "sources: [{from: s3://in/t/, key: id}]")
+		w.putAt(1, "apple.csv", "I,a,old")
+		w.putAt(2, "zebra.csv", "U,a,middle")
+		p := w.Plan("t", 2)
+		w.putAt(3, "apple.csv", "I,a,old U,a,new")
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Commit("t", p)
+		w.doubts(manifest.DoubtFileOrder)
+	})
+	t.Run("a numbered file may be corrected", func(t *testing.T) {
+		w := newWorld(t, "sources: [{from: s3://in/t/, key: id}]")
+		w.putAt(1, "1.csv", "I,a,wrong")
+		w.putAt(2, "2.csv", "I,b,1")
+		p := w.Plan("t", 2)
+		w.putAt(3, "1.csv", "I,a,corrected")
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Commit("t", p)
+		w.Has("t", "a=corrected b=1")
+		w.Equal("whether it has ended early", strings.Contains(w.Logged.String(), "ended early"), false)
+	})
+	t.Run("the newest file may grow", func(t *testing.T) {
+		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: time}]")
+		w.putAt(1, "x.csv", "I,a,old")
+		w.putAt(2, "y.csv", "U,a,middle")
+		p := w.Plan("t", 2)
+		w.putAt(3, "y.csv", "U,a,middle U,a,new")
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Commit("t", p)
+		w.Has("t", "a=new")
+		w.Equal("whether it has ended early", strings.Contains(w.Logged.String(), "ended early"), false)
+	})
+	for name, load := range map[string]string{"a new full load": "I,a,reloaded", "a new full load with the same rows": "I,a,loaded"} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "sources: [{from: s3://in/t/, key: id}]")
+			w.putAt(1, "LOAD00000001.csv", "I,a,loaded")
+			w.putAt(10, "20260101-001000000.csv", "U,a,changed")
+			p := w.Plan("t", 2)
+			w.putAt(24*60, "LOAD00000001.csv", load)
+			w.Tasks("t", p, 0, 1, 2, 3)
+			w.Commit("t", p)
+			w.Has("t", "a="+strings.TrimPrefix(load, "I,a,"))
+			w.doubts(manifest.DoubtLateFile)
+		})
+	}
+}

@@ -33,6 +33,7 @@ type fileSplit struct {
 	Files   []plannedFile `json:"files"`
 	Piece   *piece        `json:"piece,omitempty"`   // of the only one
 	Earlier []plannedFile `json:"earlier,omitempty"` // the last files before them; see doubtMisfits
+	Later   []plannedFile `json:"later,omitempty"`   // the file after them, if there is one; see isOutdated
 
 	Width int `json:"width,omitzero"` // of the files before the backfill; see width.go
 
@@ -232,6 +233,8 @@ func (v *divider) addSplit(indexes []int, p *piece) {
 	}
 	if p != nil {
 		split.Bytes = p.bytes
+	} else if end < len(steps) {
+		what.Later = []plannedFile{plannedOf(&steps[end])}
 	}
 
 	what.Covered.Count = first

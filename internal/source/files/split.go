@@ -68,13 +68,23 @@ func (e needsWholeFile) Unwrap() error { return appender.ErrNeedsEarlier }
 
 // executionOf returns the part of a plan that a split has, for its files as they are now.
 func (t *target) executionOf(ctx context.Context, what *fileSplit) (*execution, error) {
-	found, err := t.job().findAgain(ctx, slices.Concat(what.Earlier, what.Files))
+	found, err := t.job().findAgain(ctx, slices.Concat(what.Earlier, what.Files, what.Later))
 	if err != nil {
 		return nil, err
 	}
-	earlier, files := found[:len(what.Earlier)], found[len(what.Earlier):]
+	earlier, rest := found[:len(what.Earlier)], found[len(what.Earlier):]
+	files := rest[:len(what.Files)]
 	if i := slices.Index(files, nil); i >= 0 {
 		return nil, fmt.Errorf("%w: %s is gone", source.ErrSplitChanged, what.Files[i].ID)
+	}
+	for i, f := range files {
+		var next *File
+		if i+1 < len(rest) {
+			next = rest[i+1]
+		}
+		if t.isOutdated(&what.Files[i], f, next) {
+			return nil, fmt.Errorf("%w: %s was written", source.ErrSplitChanged, f.Name)
+		}
 	}
 	if what.Piece != nil {
 		if files[0].Size != what.Files[0].Size || files[0].stamp != what.Files[0].Stamp {
@@ -118,6 +128,20 @@ func (t *target) executionOf(ctx context.Context, what *fileSplit) (*execution, 
 	}
 	e.overlap.seen = staged.Last
 	return e, nil
+}
+
+// isOutdated reports whether the decisions of the plan no longer hold for a file as it is now. next is the file after it, or nil.
+//
+// Most files may grow or be corrected. But a full load that was written again may replace the files around it. And if the order rests on
+// the times of the files, a write has made the file newer than the next one.
+func (t *target) isOutdated(planned *plannedFile, f, next *File) bool {
+	wasWritten := f.Size != planned.Size || f.stamp != planned.Stamp
+	if f.isFullLoad() {
+		hasNewTime := f.store != nil && f.changed != planned.Changed // the stamp of an object depends only on its contents
+		return wasWritten || hasNewTime
+	}
+	order := orderChecker{fileOrder: t.FileOrder}
+	return wasWritten && next != nil && order.mayBeNewer(f, next)
 }
 
 // findAgain returns some files of the job as they are now, and nil for those that are gone.
