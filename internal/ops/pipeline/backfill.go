@@ -127,6 +127,9 @@ func (t *task) noteBackfill(r backfill.Result) {
 	if r.Messages > 0 {
 		t.changed()
 	}
+	if r.Rejected > 0 {
+		t.errs = append(t.errs, errRejected(r, t.source))
+	}
 	warnOfCut(t.log, t.result.Topic, r)
 }
 
@@ -264,7 +267,11 @@ func (b *Backfill) Rejected() error {
 	if b.added.Rejected == 0 {
 		return nil
 	}
-	return fmt.Errorf("topic %q: %w: %d; they are in %s", b.topic, ingest.ErrRejected, b.added.Rejected, b.source.options.Rejects)
+	return fmt.Errorf("topic %q: %w", b.topic, errRejected(b.added, b.source))
+}
+
+func errRejected(r backfill.Result, s *spec) error {
+	return fmt.Errorf("%w: %d; they are in %s", ingest.ErrRejected, r.Rejected, s.options.Rejects)
 }
 
 // Close ends the connections to the source.

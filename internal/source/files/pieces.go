@@ -303,7 +303,7 @@ func (p *piece) name(file string) string {
 	case p.IsOfGroups:
 		return fmt.Sprintf("%s from row group %d on", file, p.From)
 	}
-	return fmt.Sprintf("%s from byte %d on (as line %d)", file, p.From, p.HeadLines+1)
+	return fmt.Sprintf("%s from byte %d on, which counts as line %d", file, p.From, p.HeadLines+1)
 }
 
 func concatenated(first, second *io.SectionReader) *io.SectionReader {

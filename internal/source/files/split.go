@@ -78,11 +78,7 @@ func (t *target) executionOf(ctx context.Context, what *fileSplit) (*execution, 
 		return nil, fmt.Errorf("%w: %s is gone", source.ErrSplitChanged, what.Files[i].ID)
 	}
 	for i, f := range files {
-		var next *File
-		if i+1 < len(rest) {
-			next = rest[i+1]
-		}
-		if t.isOutdated(&what.Files[i], f, next) {
+		if t.isOutdated(&what.Files[i], f, rest[i+1:]) {
 			return nil, fmt.Errorf("%w: %s was written", source.ErrSplitChanged, f.Name)
 		}
 	}
@@ -130,18 +126,19 @@ func (t *target) executionOf(ctx context.Context, what *fileSplit) (*execution, 
 	return e, nil
 }
 
-// isOutdated reports whether the decisions of the plan no longer hold for a file as it is now. next is the file after it, or nil.
+// isOutdated reports whether the decisions of the plan no longer hold for a file as it is now. later has the files that the plan has put
+// after it, with nil for those that are gone.
 //
 // Most files may grow or be corrected. But a full load that was written again may replace the files around it. And if the order rests on
-// the times of the files, a write has made the file newer than the next one.
-func (t *target) isOutdated(planned *plannedFile, f, next *File) bool {
+// the times of the files, a write has made the file newer than the next one. If that is gone, too, the folder may have been replaced.
+func (t *target) isOutdated(planned *plannedFile, f *File, later []*File) bool {
 	wasWritten := f.Size != planned.Size || f.stamp != planned.Stamp
 	if f.isFullLoad() {
 		hasNewTime := f.store != nil && f.changed != planned.Changed // the stamp of an object depends only on its contents
 		return wasWritten || hasNewTime
 	}
 	order := orderChecker{fileOrder: t.FileOrder}
-	return wasWritten && next != nil && order.mayBeNewer(f, next)
+	return wasWritten && len(later) > 0 && (later[0] == nil || order.mayBeNewer(f, later[0]))
 }
 
 // findAgain returns some files of the job as they are now, and nil for those that are gone.
