@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
@@ -86,12 +88,16 @@ func (s *summer) withLine(before uint64, line int64, digest uint64) uint64 {
 // had so many lines of head, and its first row follows the last counted one directly. JoinPieces reports false if the two do not fit.
 func JoinPieces(counted, next manifest.Source, headLines int64) (manifest.Source, bool) {
 	sum, more := checksumOf(&counted), checksumOf(&next)
-	if sum == nil || more == nil || sum.kind != more.kind || sum.Unended != nil || more.Unended != nil || len(more.After) > 0 {
+	if sum == nil || more == nil || sum.kind != more.kind || sum.Unended != nil || len(more.After) > 0 {
 		return counted, false
 	}
 	joined := newChecksum(sum.kind, sum.Sum+more.Sum, sum.Sum+more.Before)
 	joined.pieces = pieces{After: append(slices.Clip(sum.After), counted.Lines), Head: headLines}
 	joined.HasBad = sum.HasBad || more.HasBad
+	if more.Unended != nil {
+		joined.Unended = more.Unended
+		joined.Unended.Before += sum.Sum
+	}
 	shift := counted.Lines - headLines
 	if counted.First.Line == 0 && next.First.Line > 0 {
 		counted.First = manifest.Fingerprint{Line: next.First.Line + shift, Digest: next.First.Digest}
@@ -101,4 +107,26 @@ func JoinPieces(counted, next manifest.Source, headLines int64) (manifest.Source
 	}
 	counted.Lines, counted.Origin = next.Lines+shift, joined.text()
 	return counted, true
+}
+
+// NameOfLines returns the name of a later piece of a text file, for messages that count its lines.
+func NameOfLines(file string, fromByte, headLines int64) string {
+	return fmt.Sprintf("%s from byte %d on, which counts as line %d", file, fromByte, headLines+1)
+}
+
+// NameOfGroups is NameOfLines for a piece of a Parquet file.
+func NameOfGroups(file string, fromGroup int64) string {
+	return fmt.Sprintf("%s from row group %d on", file, fromGroup)
+}
+
+// placeInPiece matches the end of these names, and the place that follows.
+var placeInPiece = regexp.MustCompile(` from (?:byte \d+ on, which counts as line \d+|row group \d+ on): (line|row) (\d+)`)
+
+// InWholeFile returns a message about a place in a piece as one about its file. shift is the difference between their lines.
+func InWholeFile(message string, shift int64) string {
+	return placeInPiece.ReplaceAllStringFunc(message, func(place string) string {
+		parts := placeInPiece.FindStringSubmatch(place)
+		number, _ := strconv.ParseInt(parts[2], 10, 64) // it was printed from one
+		return fmt.Sprintf(": %s %d", parts[1], number+shift)
+	})
 }

@@ -88,8 +88,10 @@ func TestThePiecesOfAFileShareItsLimitOfRejects(t *testing.T) {
 	f := newFixture(t, parts)
 	f.match.Options.Rejects, f.match.Options.MaxRejects = "rejects", 1
 	f.newPlan(2)
-	if r := f.complete(); r.Messages != 1 || r.Rejected != 1 || r.Cut == "" {
-		t.Errorf("got %+v", r)
+	work, err := f.tryOpen()
+	f.Must(err)
+	if r, err := work.Complete(t.Context()); r.Messages != 0 || !errors.Is(err, backfill.ErrVoid) {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }
 

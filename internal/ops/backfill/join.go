@@ -74,18 +74,13 @@ func (w *Work) joinSplits(ctx context.Context) (*joined, error) {
 
 // add adds the next split. If that contradicts the earlier ones, add changes nothing, and returns the reason.
 func (j *joiner) add(ctx context.Context, next *part) (cut string, _ error) {
+	j.countFromStart(next)
 	if next.Cut != "" {
 		return next.Cut, nil
 	}
-	all, rejected := &j.all.part, next.Rejected
+	all := &j.all.part
 	if slices.ContainsFunc(all.Doubts, func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLostUpdate }) {
 		return "it may have the deletes of documents whose updates an earlier split has lost", nil
-	}
-	if !next.BeginsInput {
-		rejected += j.rejected
-		if most := cmp.Or(next.MaxRejects, appender.DefaultMaxRejects); rejected > most {
-			return fmt.Sprintf("with it, more than %d records of one input would be rejected", most), nil
-		}
 	}
 	merged := next.Reading
 	var ok bool
@@ -107,6 +102,10 @@ func (j *joiner) add(ctx context.Context, next *part) (cut string, _ error) {
 		return cut, err
 	}
 
+	if err := j.countRejects(next); err != nil {
+		return "", err
+	}
+
 	if len(next.Segments) > 0 {
 		gap := segments.Range{After: all.last(j.base.Backfill.After), Through: next.Segments[0].Range.After}
 		if !gap.IsEmpty() {
@@ -118,18 +117,46 @@ func (j *joiner) add(ctx context.Context, next *part) (cut string, _ error) {
 	}
 	all.Reading = eitherReading(all.Reading, merged)
 	all.add(next)
-	j.rejected = rejected
 	return "", nil
 }
 
-// joinPiece makes the cursor and the rejects of the next piece of a file count the earlier pieces too, and reports whether that is possible.
+// countFromStart makes the rejects and the messages of the next piece of a file count the lines of the earlier pieces too.
+func (j *joiner) countFromStart(next *part) {
+	counted := j.all.findSource(next.Continues)
+	if next.Continues == "" || counted == nil {
+		return
+	}
+	shift := counted.Lines - next.HeadLines
+	next.Cut = cursor.InWholeFile(next.Cut, shift)
+	for i := range next.Doubts {
+		next.Doubts[i].Reason = cursor.InWholeFile(next.Doubts[i].Reason, shift)
+	}
+	for i := range next.HeldRejects {
+		next.HeldRejects[i].Shift = shift
+	}
+}
+
+// countRejects makes the plan void if the pieces of one input have too many rejects. After a cut, the ordinary import would count anew.
+func (j *joiner) countRejects(next *part) error {
+	if next.BeginsInput {
+		j.rejected = 0
+	}
+	j.rejected += next.Rejected
+	if most := cmp.Or(next.MaxRejects, appender.DefaultMaxRejects); j.rejected > most && !next.BeginsInput {
+		why := fmt.Sprintf("one input has more than the %d bad records that rejects-max allows", most)
+		if i := slices.IndexFunc(next.Doubts, func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtRejects }); i >= 0 {
+			why += " (" + next.Doubts[i].Reason + ")"
+		}
+		return errVoid(why)
+	}
+	return nil
+}
+
+// joinPiece makes the cursor of the next piece of a file count the earlier pieces too, and reports whether that is possible.
 func (j *joiner) joinPiece(next *part) (ok bool) {
 	counted, piece := j.all.findSource(next.Continues), next.findSource(next.Continues)
 	if counted == nil || piece == nil {
 		return false
-	}
-	for i := range next.HeldRejects {
-		next.HeldRejects[i].Shift = counted.Lines - next.HeadLines
 	}
 	*piece, ok = cursor.JoinPieces(*counted, *piece, next.HeadLines)
 	return ok

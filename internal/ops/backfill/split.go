@@ -111,7 +111,7 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 	p, err := a.run(ctx, i)
 	isCut := errors.Is(err, appender.ErrNeedsEarlier) || errors.Is(err, source.ErrSplitChanged)
 	if isCut {
-		p, err = part{Cut: err.Error()}, nil
+		p, err = part{Cut: err.Error(), Continues: a.in.Continues, HeadLines: a.in.HeadLines}, nil
 	}
 	if err == nil {
 		err = w.refresh(ctx) // nothing would delete the objects of a void plan soon
@@ -133,6 +133,7 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 // attempt is one import of a split. Its objects have names of their own, because another process may import the same split.
 type attempt struct {
 	*Work
+	in          input
 	objects     *guardedStore
 	checkpoints []string
 }
@@ -147,8 +148,7 @@ type cursorList struct {
 
 // run imports split i, and saves all but the result.
 func (a *attempt) run(ctx context.Context, i int) (part, error) {
-	var in input
-	if err := cmp.Or(a.load(ctx, inputName(i), &in), a.openSource(ctx)); err != nil {
+	if err := cmp.Or(a.load(ctx, inputName(i), &a.in), a.openSource(ctx)); err != nil {
 		return part{}, err
 	}
 	rejects := &heldrejects.Writer{Topic: a.topic, Plan: a.Plan.ID}
@@ -160,7 +160,7 @@ func (a *attempt) run(ctx context.Context, i int) (part, error) {
 	env.Stop = a.watchCut(ctx, i, &isStopped)
 
 	staged := a.topic.Stage(a.base, manifest.SpreadFolder(a.Plan.ID, i), a.objects)
-	p, err := a.stageSplit(ctx, staged, env, in)
+	p, err := a.stageSplit(ctx, staged, env, a.in)
 	switch {
 	case isStopped.Load():
 		return part{}, errBehindCut

@@ -222,6 +222,7 @@ func (b *Backfill) Do(ctx context.Context, index int) (compactor.Done, error) {
 // noteFailure makes the topic failing, as a cycle does, if a task has an error that another try would meet again.
 func (b *Backfill) noteFailure(ctx context.Context, err error) {
 	mayPass := slices.Contains([]exit.Class{exit.Retryable, exit.Conflict}, exit.Of(err).Class)
+	mayPass = mayPass || errors.Is(err, backfill.ErrNeedsMemory) // on another machine
 	if mayPass || b.source == nil || ctx.Err() != nil || errors.Is(err, compactor.ErrNoTask) || errors.Is(err, compactor.ErrNoPlan) {
 		return
 	}

@@ -7,11 +7,15 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/ops/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -45,6 +49,11 @@ func newAwkwardFolder(r *rand.Rand) *awkwardFolder {
 			name = map[bool]string{true: "LOAD00000001.csv", false: fmt.Sprintf("20260301-10000%d000.csv", i)}[i == 0]
 		}
 		f.names, f.texts = append(f.names, name), append(f.texts, f.text(kind, rows, i == 0 && !f.chance(3)))
+	}
+	for i, text := range f.texts {
+		if f.chance(3) {
+			f.texts[i] = strings.TrimSuffix(text, "\n")
+		}
 	}
 	return f
 }
@@ -132,6 +141,51 @@ func TestABackfillOfAwkwardFilesEqualsASyncAndSeldomEndsEarly(t *testing.T) {
 			w.Sync("t:up_to_date")
 		})
 	}
+}
+
+func TestABackfillTreatsTheRowsOfALaterPieceAsThoseOfTheWholeFile(t *testing.T) {
+	// newFile returns a folder whose file has 8000 rows and no line end after the last. Some of the rows lack their key.
+	newFile := func(options string, badRows ...int) (*world, string) {
+		rows := make([]string, 8000)
+		for i := range rows {
+			rows[i] = fmt.Sprint(i, ",some words,12")
+		}
+		for _, i := range badRows {
+			rows[i] = ",no key,1"
+		}
+		path := filepath.Join(t.TempDir(), "a.csv")
+		w := newWorld(t, fmt.Sprintf("sources: [{from: '%s', topic: t, key: id, %s}]", filepath.Dir(path), options))
+		w.Must(os.WriteFile(path, []byte("id,text,n\n"+strings.Join(rows, "\n")), 0o600))
+		return w, path
+	}
+
+	w, _ := newFile("rejects: bad", 7000)
+	w.Must(w.tryBackfill(t.Context(), nil, "t", 4))
+	if doubts := fmt.Sprint(w.Latest("t").Doubts); !strings.Contains(doubts, "a.csv: line 7002 ") {
+		t.Errorf("the doubts are %s", doubts)
+	}
+
+	w, _ = newFile("", 7000)
+	w.wantError(w.tryBackfill(t.Context(), nil, "t", 4), ingest.ErrBadInput)
+	if !regexp.MustCompile(`split 4 of 4: \S+a.csv: line 7002: `).MatchString(w.Logged.String()) {
+		t.Errorf("no warning names the row:\n%s", &w.Logged)
+	}
+
+	w, _ = newFile("rejects: bad, rejects-max: 2", 3000, 5000, 7000)
+	w.wantError(w.tryBackfill(t.Context(), nil, "t", 4), backfill.ErrVoid)
+	report, err := w.Try(t.Context(), pipeline.Env{})
+	w.wantError(errors.Join(append(report.Errors(), err)...), ingest.ErrBadInput)
+	w.Equal("the messages", w.messages("t"), 0)
+
+	w, path := newFile("")
+	w.Equal("the splits", w.Plan("t", 4).Splits, 4)
+	w.Must(w.tryBackfill(t.Context(), nil, "t", 4))
+	w.Equal("the backfill was cut", strings.Contains(w.Logged.String(), "early"), false)
+	text, err := os.ReadFile(path)
+	w.Must(errors.Join(err, os.WriteFile(path, append(text, "50\n8000,more,1\n"...), 0o600)))
+	w.Sync("t:synced")
+	w.Equal("the messages", w.messages("t"), 8002)
+	w.Equal("the doubts", len(w.Latest("t").Doubts), 0)
 }
 
 // tryBackfill does all steps of a backfill, and returns the first error. A nil store is that of the world.

@@ -81,7 +81,7 @@ func (t *target) warnOf(f *File, result *ingest.Result) {
 
 func (t *target) warnAbout(f *File, message string, attributes ...any) {
 	if f.Name != "" {
-		attributes = append([]any{"file", f.Name}, attributes...)
+		attributes = append([]any{"file", f.readName()}, attributes...)
 	}
 	t.Warn(message, attributes...)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json/jsontext"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -43,7 +42,7 @@ type piece struct {
 
 // readAsPiece changes the settings of a file to those of its piece.
 func (t *target) readAsPiece(s *ingest.Settings, f *File) {
-	s.Name = f.piece.name(f.Name)
+	s.Name = f.readName()
 	s.Grows = true // so a row that is cut off is not rejected
 	if !f.piece.IsOfGroups {
 		s.Piece = cursor.Piece{HeadLines: f.piece.HeadLines, HasNext: !f.piece.IsLast}
@@ -162,12 +161,8 @@ func countLines(text []byte) int64 { return int64(bytes.Count(text, newline)) }
 
 func wholeLines(text []byte) []byte { return text[:bytes.LastIndexByte(text, '\n')+1] }
 
-// readHead sets f.head and f.start. It reports false unless the file is text as it is stored, and ends with a whole line.
+// readHead sets f.head and f.start. It reports false unless the file is text as it is stored.
 func (f *textFile) readHead() (isPlain bool, _ error) {
-	var last [1]byte
-	if _, err := f.ReadAt(last[:], f.Size()-1); err != nil || last[0] != '\n' {
-		return false, err
-	}
 	for size := int64(windowBytes); ; size *= 2 {
 		window, err := f.window(0, size)
 		if err != nil {
@@ -295,15 +290,16 @@ func (p *piece) view(whole io.ReaderAt, size int64) (*io.SectionReader, error) {
 	return concatenated(io.NewSectionReader(whole, 0, size), io.NewSectionReader(bytes.NewReader(excerpt), 0, int64(len(excerpt)))), err
 }
 
-// name returns the name of the piece of a file, for messages that count its lines.
-func (p *piece) name(file string) string {
+// readName returns the name of what is read of the file, for messages that count its lines.
+func (f *File) readName() string {
+	file, p := f.Name, f.piece
 	switch {
-	case p.IsFirst:
+	case p == nil || p.IsFirst:
 		return file
 	case p.IsOfGroups:
-		return fmt.Sprintf("%s from row group %d on", file, p.From)
+		return cursor.NameOfGroups(file, p.From)
 	}
-	return fmt.Sprintf("%s from byte %d on, which counts as line %d", file, p.From, p.HeadLines+1)
+	return cursor.NameOfLines(file, p.From, p.HeadLines)
 }
 
 func concatenated(first, second *io.SectionReader) *io.SectionReader {

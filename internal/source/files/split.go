@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
@@ -44,12 +45,14 @@ func (Driver) ImportSplit(ctx context.Context, to *source.Import, split source.S
 		err = e.addAll(reading, ctx)
 	}
 	err = done(err)
-	if p := what.Piece; p != nil {
-		name := p.name(e.listing.Files[0].Name)
+	if what.Piece != nil {
+		name := e.listing.Files[0].readName()
 		switch {
-		case t.Result.Waits || errors.Is(err, ingest.ErrBadInput):
-			// The piece may begin or end within a row. If not, the ordinary import names the right line.
-			return nil, needsWholeFile(name + " has a bad row that is not rejected, or was divided within quotes")
+		case t.Result.Waits || errors.Is(err, cursor.ErrEndsInRecord):
+			return nil, needsWholeFile(name + " ends with a row that is not complete, or was divided within quotes")
+		case errors.Is(err, ingest.ErrBadInput): // the rows before the piece may explain it, so the ordinary import decides
+			cause := strings.TrimPrefix(err.Error(), e.listing.Files[0].Name+": ")
+			return nil, needsWholeFile(name + ": " + cause)
 		case err == nil && t.hasJudgedRows.Load():
 			return nil, needsWholeFile(name + " has rows that only the whole file can tell from mistakes")
 		}
