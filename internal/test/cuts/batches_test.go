@@ -67,6 +67,27 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 	}
 }
 
+func TestBatchesEqualTheirRowsAroundTransactionsAndChunks(t *testing.T) {
+	for name, open := range map[string]func(*testing.T, *stream) brokerLog{"Kafka": transactionalLog, "Pulsar": chunkedLog} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var inBatches int64
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
+				seed := *firstSeed + i
+				s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
+				s.rows()
+				t.Run(fmt.Sprint(seed), func(t *testing.T) {
+					batched, _ := s.compare(t, open(t, s))
+					inBatches += batched
+				})
+			}
+			if inBatches == 0 {
+				t.Error("no record came in a batch")
+			}
+		})
+	}
+}
+
 func (s *stream) compare(t *testing.T, log brokerLog) (inBatches, oneByOne int64) {
 	setting := pick(s.Rand, "fold: last", "fold: last", "order: event_time", "fold: partial", "fold: first", "fold: all")
 	start := func(layout string) *world {

@@ -31,9 +31,7 @@ var brokerLogs = map[string]func(*testing.T, *stream) brokerLog{
 	"one partition": func(t *testing.T, s *stream) brokerLog {
 		log := kafkaLog(t, s, 1)
 		log.from, log.keepsPositions = log.from+", partition: 0", true
-		log.isPassed = func(w *world, m *manifest.Manifest, message *segments.Message) bool {
-			return message.Position.Entry < w.offsetsOf(m).Lines
-		}
+		log.isPassed = isPassedInKafka
 		return log
 	},
 	"Pulsar":             func(t *testing.T, s *stream) brokerLog { return pulsarLog(t, s, 0) },
@@ -61,6 +59,53 @@ func kafkaLog(t *testing.T, s *stream, partitions int) brokerLog {
 		}
 	}
 	return brokerLog{from: fmt.Sprintf("from: 'kafka://%s/k'", cluster.ListenAddrs()[0]), send: send}
+}
+
+// transactionalLog is one partition in which a few records belong to transactions. These stay open around the other records, and sometimes
+// beyond the end of an import. About half of them are aborted.
+func transactionalLog(t *testing.T, s *stream) brokerLog {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "k"))
+	t.Cleanup(cluster.Close)
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	connect := func(more ...kgo.Opt) *kgo.Client {
+		client, err := kgo.NewClient(append(more, kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("k"))...)
+		must(err)
+		t.Cleanup(client.Close)
+		return client
+	}
+	plain, transactional := connect(), connect(kgo.TransactionalID("t"))
+
+	sent, isOpen := time.Now().Add(-streamAge), false
+	produce := func(client *kgo.Client, part ...record) {
+		var records []*kgo.Record
+		for _, r := range part {
+			sent = sent.Add(time.Millisecond)
+			records = append(records, &kgo.Record{Key: r.key, Value: r.value, Timestamp: sent, Headers: []kgo.RecordHeader{{Key: "h", Value: r.key}}})
+		}
+		must(client.ProduceSync(t.Context(), records...).FirstErr())
+	}
+	send := func(part []record) {
+		for some := range slices.Chunk(part, 100+s.IntN(100)) {
+			if !isOpen {
+				must(transactional.BeginTransaction())
+			}
+			produce(transactional, some[0])
+			produce(plain, some[1:]...)
+			isOpen = s.IntN(2) == 0
+			if !isOpen {
+				must(transactional.EndTransaction(t.Context(), s.IntN(2) == 0))
+			}
+		}
+	}
+	return brokerLog{from: fmt.Sprintf("from: 'kafka://%s/k', partition: 0", cluster.ListenAddrs()[0]), send: send, keepsPositions: true, isPassed: isPassedInKafka}
+}
+
+func isPassedInKafka(w *world, m *manifest.Manifest, message *segments.Message) bool {
+	return message.Position.Entry < w.offsetsOf(m).Lines
 }
 
 // pulsarLog has single messages, batches, entries that the broker hides, and several ledgers.
@@ -95,6 +140,37 @@ func pulsarLog(t *testing.T, s *stream, partitions int) brokerLog {
 		}
 	}
 	return brokerLog{from: fmt.Sprintf("from: '%s'", server.Address("p")), send: send, keepsPositions: partitions == 0, isPassed: isPassedInPulsar}
+}
+
+// chunkedLog has single messages, of which a few come in chunks or in a transaction. Its producer sometimes starts its sequence again.
+func chunkedLog(t *testing.T, s *stream) brokerLog {
+	server := brokertest.Start(t, nil)
+	server.Create("p", 0)
+	server.SetTime(time.Now().Add(-streamAge))
+	var chunked int
+	send := func(part []record) {
+		for _, r := range part {
+			message := brokertest.Message{Key: r.key, Value: r.value}
+			if s.isOdd() {
+				server.RestartProducer("p")
+			}
+			switch {
+			case s.IntN(60) > 0 || len(r.value) == 0:
+				server.Send("p", brokertest.Single(message))
+			case s.IntN(2) == 0:
+				server.Send("p", brokertest.Single(message).InTransaction())
+			default:
+				chunked++
+				message.Key = fmt.Append(nil, "chunked", chunked) // the key also identifies the chunks
+				chunks := brokertest.Chunks(message)
+				if s.IntN(4) == 0 {
+					chunks = chunks[1:] // which raises a doubt behind a run
+				}
+				server.Send("p", chunks...)
+			}
+		}
+	}
+	return brokerLog{from: fmt.Sprintf("from: '%s'", server.Address("p")), send: send, keepsPositions: true, isPassed: isPassedInPulsar}
 }
 
 func isPassedInPulsar(w *world, m *manifest.Manifest, message *segments.Message) bool {
@@ -133,7 +209,10 @@ func (w *world) cursorOf(m *manifest.Manifest) string {
 
 // checkCursors checks that an import can go on exactly once from each version: its cursor has passed just the messages that it has.
 func (w *world) checkCursors(log brokerLog, messages []segments.Message) {
-	// The broker has one producer. A job makes messages under its own name, or copies that of a row.
+	if len(messages) == 0 { // all are behind an open transaction
+		return
+	}
+	// Only the broker's first producer is checked. A job makes messages under its own name, or copies that of a row.
 	producer := messages[0].Producer
 	seen := make(map[string]bool)
 	messages = slices.DeleteFunc(messages, func(m segments.Message) bool {
