@@ -14,8 +14,10 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -105,6 +107,10 @@ func (s *stream) compare(t *testing.T, log brokerLog) (inBatches, oneByOne int64
 		log.send(part)
 		want, _ := oracle.syncAndDescribe(log)
 		got, report := batched.syncAndDescribe(log)
+		if strings.Contains(log.from, "pulsar") && strings.Contains(want[0], string(manifest.DoubtLostColumn)) {
+			// A second loss forces a commit unless the first has had one. Within an entry, that moves ids into a property.
+			got, want = slices.DeleteFunc(got, isPlace), slices.DeleteFunc(want, isPlace)
+		}
 		for i := range max(len(got), len(want)) {
 			if i >= min(len(got), len(want)) || got[i] != want[i] {
 				t.Fatalf("%s\nline %d is\n%q, want\n%q", batched.Text, i, got[min(i, len(got)-1)], want[min(i, len(want)-1)])
@@ -155,7 +161,9 @@ func TestRivalImportsAddEachRecordOfTheirBatchesOnce(t *testing.T) {
 	}
 }
 
-const refusal = "refused"
+const refusal, placePrefix = "refused", "stored at "
+
+func isPlace(line string) bool { return strings.HasPrefix(line, placePrefix) }
 
 // syncAndDescribe runs a cycle, and returns all that does not depend on where segments end. How much a refused cycle commits does.
 func (w *world) syncAndDescribe(log brokerLog) (lines []string, _ pipeline.Report) {
@@ -175,10 +183,15 @@ func (w *world) syncAndDescribe(log brokerLog) (lines []string, _ pipeline.Repor
 		if time.Since(m.PublishTime.Time()) < streamAge/2 { // a job has made it, at its own time
 			m.PublishTime = 0
 		}
+		id := ""
 		if !log.keepsPositions {
 			m.Position = segments.None
+		} else if i := slices.IndexFunc(m.Properties, func(p segments.Property) bool { return p.Key == broker.IDProperty }); i >= 0 {
+			id = string(m.Properties[i].Value)
+			m.Properties = slices.Concat(m.Properties[:i], m.Properties[i+1:])
 		}
-		lines = append(lines, fmt.Sprint(m.Position, m.BatchSize, m.Producer, m.Sequence, m.Epoch))
+		lines = append(lines, fmt.Sprint(placePrefix, m.Position, m.BatchSize, id))
+		lines = append(lines, fmt.Sprint(cmp.Or(id, m.Position.String()), m.Producer, m.Sequence, m.Epoch))
 		lines = append(lines, fmt.Sprintf("%s %d %v %v %d %v %s", textOf(&m, false), m.Kind, m.PublishTime, m.EventTime, m.EventNanos, m.Change, m.Properties))
 	}
 	if log.isPassed != nil {

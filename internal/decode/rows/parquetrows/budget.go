@@ -157,6 +157,7 @@ func (c *column) decodedBytes(page *format.PageHeader) int64 {
 	}
 	var width int64
 	switch encoding := encodingOf(page); {
+	//lint:ignore SA1019 older writers still use this encoding
 	case encoding == format.RLEDictionary, encoding == format.PlainDictionary, c.described.Type == format.ByteArray:
 		width = 4 // of an index or an offset
 	case c.described.Type == format.Int32:
