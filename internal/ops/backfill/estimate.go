@@ -111,11 +111,12 @@ func (l load) winnerFiles(memory float64) float64 { return l.tasks + 8*l.rows/mi
 // rowGets counts the reads of checkpoints and segments. The hash round reads the keys of each block, unless the segments are so small that
 // it reads them whole. The write round reads most blocks again if their rows have been replaced, and else large ranges.
 func (l load) rowGets(memory float64) float64 {
-	const perStep, perSegment, blockRows, smallMemory = 20, 10, 8192, 256 << 20
+	const perStep, perSegment, smallMemory = 20, 10, 128 << 20
 	gets := perStep*l.steps() + perSegment*l.segments(memory) + l.storedBytes/readBytes(memory)
 	if memory < smallMemory {
 		return gets
 	}
+	blockRows := min(8192, memory/(32<<10))
 	return gets + 1.5*max(l.rows/blockRows, l.rowBytes/(4*l.blockBytes))
 }
 
