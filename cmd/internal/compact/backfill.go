@@ -68,9 +68,8 @@ func (y *syncer) planBackfill(ctx context.Context, topic string, tasks int) (bac
 		return backfillAnswer{}, err
 	}
 	for _, r := range report.Results {
-		if r.Backfill != nil {
-			dollars := requestPrice(r.Backfill.Estimate.Gets, r.Backfill.Estimate.Puts)
-			return backfillAnswer{topic, "planned", r.Backfill, r.Backfill.Rounds(), dollars}, nil
+		if p := pipeline.PlannedBy(r); p != nil {
+			return backfillAnswer{topic, "planned", p, p.Rounds(), requestPrice(p.Estimate.Gets, p.Estimate.Puts)}, nil
 		}
 		if r.State == pipeline.Behind {
 			return backfillAnswer{}, fmt.Errorf("topic %q: the plan is not complete: %w", topic, context.DeadlineExceeded)

@@ -49,6 +49,14 @@ func (t *turn) backfillEnv() backfill.Env {
 	return b
 }
 
+// PlannedBy returns the backfill that a cycle has planned for a topic, or nil.
+func PlannedBy(r Result) *backfill.Planned {
+	if r.Backfill == nil {
+		return nil
+	}
+	return &backfill.Planned{Plan: *r.Backfill, Estimate: r.estimate}
+}
+
 // planBackfill takes the place of the import in a cycle with Env.PlansBackfill.
 func (t *turn) planBackfill(ctx context.Context) error {
 	t.store.bypass()
@@ -59,7 +67,8 @@ func (t *turn) planBackfill(ctx context.Context) error {
 		return err
 	}
 	if plan.ID != "" {
-		t.result.Backfill = &plan
+		t.result.Backfill = &plan.Plan
+		t.result.estimate = plan.Estimate
 	}
 	t.needs = needs{}
 	m, _ := t.topic.Latest(ctx) // after an error, the health is that of the look

@@ -194,7 +194,7 @@ func (w *world) tryBackfill(ctx context.Context, store objstore.Store, topic str
 	if err := errors.Join(append(report.Errors(), err)...); err != nil {
 		return err
 	}
-	p := report.Results[0].Backfill.Plan
+	p := *report.Results[0].Backfill
 	for index := range 4 * p.Tasks {
 		if err := w.TryTask(ctx, store, topic, p, index); err != nil {
 			return err

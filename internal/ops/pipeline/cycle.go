@@ -165,7 +165,8 @@ type Result struct {
 
 	Audit *audit.Result `json:"audit,omitempty"` // if one was due, and is complete
 
-	Backfill *backfill.Planned `json:"-"` // that the cycle has planned, or nil
+	Backfill *backfill.Plan    `json:"-"` // that the cycle has planned, or nil
+	estimate backfill.Estimate // of Backfill
 
 	facts *health.Facts // only if the cycle isWatched, and has learned them
 

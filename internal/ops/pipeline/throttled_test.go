@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/store/throttle"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
 )
@@ -76,7 +76,7 @@ func TestJobsSucceedIfHalfOfAllRequestsAreRefused(t *testing.T) {
 			w.SyncWith(pipeline.Env{Store: store, Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}, "stock:synced")
 		},
 		"backfill": func(w *world, store objstore.Store) {
-			p := w.SyncWith(pipeline.Env{Store: store, Only: "stock", PlansBackfill: true, Tasks: 2}, "")[0].Backfill.Plan
+			p := *w.SyncWith(pipeline.Env{Store: store, Only: "stock", PlansBackfill: true, Tasks: 2}, "")[0].Backfill
 			for _, round := range p.Rounds() {
 				for _, index := range round {
 					w.Must(w.TryTask(w.Context(), store, "stock", p, index))
@@ -87,7 +87,7 @@ func TestJobsSucceedIfHalfOfAllRequestsAreRefused(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			tier.Bubble(t, func(t *testing.T) {
 				var sent, accepted int64
 				for seed := range uint64(30) { // one job has too few objects for a stable ratio
 					w := newWorld(t, "sources: [{from: s3://in/stock/, key: id}]")

@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
+	records "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
@@ -51,8 +52,10 @@ func (Driver) ImportSplit(ctx context.Context, to *source.Import, split source.S
 		case t.Result.Waits || errors.Is(err, cursor.ErrEndsInRecord):
 			return nil, needsWholeFile(name + " ends with a row that is not complete, or was divided within quotes")
 		case errors.Is(err, ingest.ErrBadInput): // the rows before the piece may explain it, so the ordinary import decides
-			cause := strings.TrimPrefix(err.Error(), e.listing.Files[0].Name+": ")
-			return nil, needsWholeFile(name + ": " + cause)
+			if inFile, ok := errors.AsType[*records.InFile](err); ok {
+				err = inFile.Err // the name of the piece says more
+			}
+			return nil, needsWholeFile(fmt.Sprintf("%s: %v", name, err))
 		case err == nil && t.hasJudgedRows.Load():
 			return nil, needsWholeFile(name + " has rows that only the whole file can tell from mistakes")
 		}

@@ -58,7 +58,7 @@ func (w *world) backfill(tasks int) {
 	if errors.As(err, new(*source.UsageError)) || isRefused(err) || report.Results[0].Backfill == nil {
 		return
 	}
-	plan := report.Results[0].Backfill.Plan
+	plan := *report.Results[0].Backfill
 	for _, round := range plan.Rounds() {
 		for _, at := range rand.New(rand.NewPCG(uint64(tasks), 0)).Perm(len(round)) {
 			if isRefused(w.TryTask(w.Context(), nil, "t", plan, round[at])) {

@@ -26,7 +26,7 @@ func (w *World) Plan(topic string, tasks int) backfill.Plan {
 	if results[0].Backfill == nil {
 		w.Fatalf("there is no plan: %+v", results)
 	}
-	return results[0].Backfill.Plan
+	return *results[0].Backfill
 }
 
 // WithBackfill calls work as a process of its own would.

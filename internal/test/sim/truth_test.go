@@ -243,7 +243,8 @@ func (t *topic) claim(w *world, n manifest.Version, v *version) {
 		if parent != nil && parent.names[name] {
 			continue
 		}
-		if job := strings.Split(name, "/")[1]; manifest.JobID(job) != v.Job {
+		job, _, _ := strings.Cut(strings.Split(name, "/")[1], "-p") // a backfill spreads its objects over <job>-p00 to <job>-p31
+		if manifest.JobID(job) != v.Job {
 			w.fail("version %d, by job %s, is the first to name %s", n, v.Job, name)
 		}
 		if !w.exists(t, name) {
