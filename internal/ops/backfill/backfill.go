@@ -137,6 +137,9 @@ func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, t
 	if err != nil {
 		return Planned{}, err
 	}
+	if m.Last != after { // the splits may have records that the topic has by now
+		return Planned{}, errVoid("another import has added messages")
+	}
 	w := &Work{topic: t, env: env, base: m, match: match}
 	w.saved = saved{
 		Plan:   newPlan(t.NewJobID(m), &division, tasks),
