@@ -125,7 +125,8 @@ type Planned struct {
 
 // New plans a backfill of what the topic lacks of a match, with so many tasks in each round, or with 0 one for each split. The plan
 // replaces any earlier one. It is zero if the topic lacks nothing.
-func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, tasks int) (Planned, error) {
+func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, tasks int) (_ Planned, err error) {
+	defer func() { err = t.Diagnose(ctx, err) }()
 	division, after, err := match.Divide(ctx, env.Inputs, t, tasks)
 	if errors.Is(err, source.ErrSplitChanged) {
 		return Planned{}, source.Usagef("%w", err).WithHint("`compact sync` must import it")
@@ -270,7 +271,7 @@ func Open(ctx context.Context, t *manifest.Topic, id manifest.JobID, env Env) (*
 	basis, err := basisOf(ctx, w.base)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, t.Diagnose(ctx, err)
 	case !isFound:
 		return nil, errVoid("its plan was deleted")
 	case w.Entry != env.Entry:

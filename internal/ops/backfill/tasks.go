@@ -72,7 +72,7 @@ func (w *Work) explain(ctx context.Context, err error) error {
 	if endErr != nil && errors.Is(err, manifest.ErrMissing) { // that is damage only if the plan is still valid
 		return endErr
 	}
-	return err
+	return w.topic.Diagnose(ctx, err)
 }
 
 func (w *Work) doTask(ctx context.Context, round Round, task int) (result taskResult, err error) {
