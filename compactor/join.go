@@ -276,6 +276,8 @@ type stream struct {
 	at    int                // the next entry of the page
 	ahead segments.IndexPage // what comes after the page, if it was read
 	next  func() (segments.IndexPage, error, bool)
+
+	prefetched segments.Millis // nothing reads it; it keeps the compiler from dropping the loads
 }
 
 const (
@@ -318,6 +320,9 @@ func (s *stream) takesPart(row uint32) bool { return s.all || !s.out.Contains(ro
 // are not above through.
 func (s *stream) build(through uint64, t *table, j joiner) {
 	for !s.isAtEnd() {
+		if s.events != nil {
+			s.prefetchEvents(through)
+		}
 		for n := s.page.Len(); s.at < n; s.at++ {
 			hi, lo := s.page.Digest(s.at)
 			if hi > through {
@@ -329,6 +334,19 @@ func (s *stream) build(through uint64, t *table, j joiner) {
 		}
 		s.page, s.at, s.ahead = s.ahead, 0, nil
 	}
+}
+
+// prefetchEvents brings the event times of the entries that build takes of the page into the cache. Their rows are in random order, and
+// only in a loop without other work does the processor wait for many of them at once.
+func (s *stream) prefetchEvents(through uint64) {
+	var sum segments.Millis
+	for i, n := s.at, s.page.Len(); i < n; i++ {
+		if hi, _ := s.page.Digest(i); hi > through {
+			break
+		}
+		sum += s.events.millis[s.page.Row(i)]
+	}
+	s.prefetched = sum
 }
 
 func (s *source) indexFailed(err error) error {
