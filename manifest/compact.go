@@ -13,7 +13,7 @@ import (
 // is gone, or if the deletion vector of one that it changes or rewrites has changed. Appends
 // do not matter to it.
 type Compact struct {
-	// Was is the version that it was planned from, or nil. It also conflicts if the topic was rebuilt since, or has
+	// Was is the version that it was planned from, or nil. It also conflicts if the topic was rebuilt or erased from since, or has
 	// another fold or order.
 	Was *Manifest
 
@@ -68,6 +68,9 @@ func (Compact) kind() string { return "compact" }
 func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	if err := m.checkFoldsAs(e.Was); err != nil {
 		return err
+	}
+	if e.Was != nil && m.ErasedIn != e.Was.ErasedIn { // an erased row may have won against a newer one
+		return conflict("a key was erased")
 	}
 	if m.Horizon != e.From {
 		return conflict("the horizon is %s, not %s", m.Horizon, e.From)
