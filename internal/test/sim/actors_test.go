@@ -420,20 +420,22 @@ func (a *actor) collect() {
 			return
 		}
 	}
+	a.done(a.collectWith(t, m, keep))
+}
+
+func (a *actor) collectWith(t *manifest.Topic, m *manifest.Manifest, keep manifest.Keep) error {
 	c, err := t.PlanCollection(a.ctx, keep)
 	if err != nil {
-		a.done(err)
-		return
+		return err
 	}
 	change := manifest.Change{Commit: a.commit(), Job: a.jobID(m), Now: a.clock()}
 	if err := c.Commit(a.ctx, change); err != nil {
 		if over(err) && !a.dead {
 			a.truth(t).refused(a.w, a.name, change.Commit)
 		}
-		a.done(err)
-		return
+		return err
 	}
-	a.done(c.Delete(a.ctx, func(g manifest.Garbage) { a.w.count("collected: " + string(g.Reason)) }))
+	return c.Delete(a.ctx, func(g manifest.Garbage) { a.w.count("collected: " + string(g.Reason)) })
 }
 
 // set changes a setting that changes no view.

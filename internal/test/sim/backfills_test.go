@@ -41,6 +41,10 @@ func newProfileWithBackfills(seed uint64) profile {
 	slices.Sort(n.jobs)
 	n.do("cycle", pick(d, 0, 1, 3))
 	n.do("erase", pick(d, 0, 1, 4))
+	if d.oneIn(3) { // a backfill has many steps, so few plans get far among faults and many rivals
+		n.faults, n.crowd, n.maxTries = 0, min(n.crowd, 3), 8
+		n.do("erase", 4)
+	}
 	return n
 }
 
@@ -85,6 +89,11 @@ func (a *actor) stepOfBackfill(t *manifest.Topic, m *manifest.Manifest) error {
 		}
 		return err
 	}
+	if !work.IsCommitted() && a.dice.oneIn(4) { // few plans last so long that this happens by chance
+		if m, err = a.expireVersionOfPlan(t, m); err != nil {
+			return err
+		}
+	}
 	added, err := work.Complete(a.ctx)
 	for what, is := range map[string]bool{"": true, " behind messages": !m.Last.IsNone(), " after a gc": m.ExpiredBefore > m.Backfill.PlannedIn} {
 		if is && added.Messages > 0 {
@@ -95,4 +104,16 @@ func (a *actor) stepOfBackfill(t *manifest.Topic, m *manifest.Manifest) error {
 		err = work.Forget(a.ctx)
 	}
 	return err
+}
+
+// expireVersionOfPlan adds a version that sets the settings to what they are, and collects all earlier ones without shutting a job out.
+func (a *actor) expireVersionOfPlan(t *manifest.Topic, m *manifest.Manifest) (*manifest.Manifest, error) {
+	m, err := t.Commit(a.ctx, manifest.Change{Commit: a.commit(), Job: a.jobID(m), Now: a.clock(), Edit: manifest.Set{Was: m.Settings, Now: m.Settings}})
+	if err != nil {
+		return nil, err
+	}
+	if err := a.collectWith(t, m, manifest.Keep{Since: a.clock().Add(1000 * time.Hour), Versions: 1}); err != nil {
+		return nil, err
+	}
+	return t.Latest(a.ctx)
 }
