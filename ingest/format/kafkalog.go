@@ -306,6 +306,15 @@ func (c *cursor) take(n int64) []byte {
 }
 
 func (c *cursor) varint() int64 {
+	zigzag := func(n int64) int64 { return n>>1 ^ -(n & 1) }
+	switch b := c.b; { // nearly all take one or two bytes
+	case len(b) > 0 && b[0] < 0x80:
+		c.b = b[1:]
+		return zigzag(int64(b[0]))
+	case len(b) > 1 && b[1] < 0x80:
+		c.b = b[2:]
+		return zigzag(int64(b[0]&0x7f) | int64(b[1])<<7)
+	}
 	v, n := binary.Varint(c.b)
 	if n <= 0 {
 		n = -1

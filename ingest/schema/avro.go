@@ -56,20 +56,24 @@ type avroReader struct {
 	moved int64 // bytes, to sort maps
 }
 
-// varint is binary.Varint, without a loop for numbers of up to eight bytes.
+// varint is binary.Varint, without a loop for numbers of up to nine bytes, which times in nanoseconds take.
 func varint(data []byte) (v int64, n int) {
 	if len(data) < 8 {
 		return binary.Varint(data)
 	}
 	x := binary.LittleEndian.Uint64(data)
 	ends := ^x & 0x8080808080808080
+	var ninth uint64
 	if ends == 0 {
-		return binary.Varint(data)
+		if len(data) == 8 || data[8] >= 0x80 {
+			return binary.Varint(data)
+		}
+		ninth = uint64(data[8]) << 56
 	}
 	x &= ends ^ (ends - 1)
 	x = x&0x007f007f007f007f | x&0x7f007f007f007f00>>1
 	x = x&0x00003fff00003fff | x&0x3fff00003fff0000>>2
-	x = x&0x000000000fffffff | x&0x0fffffff00000000>>4
+	x = x&0x000000000fffffff | x&0x0fffffff00000000>>4 | ninth
 	return int64(x>>1) ^ -int64(x&1), bits.TrailingZeros64(ends)/8 + 1
 }
 

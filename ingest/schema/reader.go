@@ -64,8 +64,7 @@ func (r *Reader) Value(data, header []byte) (Decoded, error) {
 
 // Key decodes a key, if it has a schema. The header is its KeyHeader, and value that of its message; both may be nil.
 func (r *Reader) Key(data, header, value []byte) (d Decoded, err error) {
-	style := r.Style.keyStyle()
-	r.key.reset(&style)
+	r.key.resetForKey(&r.Style)
 	id, _, _ := readID(data)
 	switch {
 	case r.Decoder.file != nil:

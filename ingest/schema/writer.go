@@ -6,7 +6,6 @@ import (
 	"encoding/json/jsontext"
 	"fmt"
 	"slices"
-	"strconv"
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
@@ -39,11 +38,6 @@ type Style struct {
 	MaxBytes int64 // of the JSON of one key or value; 256 MiB when 0
 }
 
-// keyStyle is the style of the keys of values in this one.
-func (s Style) keyStyle() Style {
-	return Style{BytesByContent: true, IsFormer: true, MaxBytes: s.MaxBytes}
-}
-
 // writer makes the JSON of one key or value. After its first error the JSON is of no use.
 type writer struct {
 	Style
@@ -59,7 +53,17 @@ type writer struct {
 // reset begins the next key or value in the same memory.
 func (w *writer) reset(s *Style) {
 	w.Style = *s
-	w.MaxBytes = cmp.Or(s.MaxBytes, limits.LineBytes)
+	w.begin(s.MaxBytes)
+}
+
+// resetForKey is reset for a writer that only makes the keys of values in a style.
+func (w *writer) resetForKey(of *Style) {
+	w.BytesByContent, w.IsFormer = true, true
+	w.begin(of.MaxBytes)
+}
+
+func (w *writer) begin(maxBytes int64) {
+	w.MaxBytes = cmp.Or(maxBytes, limits.LineBytes)
 	w.out, w.err, w.depth, w.base64At, w.bare, w.isRevised = w.out[:0], nil, 0, -1, nil, false
 }
 
@@ -159,10 +163,10 @@ func (w *writer) decimal(unscaled []byte, scale int) {
 	w.out = appendDecimal(w.out, unscaled, scale)
 }
 
-// appendDecimal is jsonvalue.AppendDecimal, without a big.Int for a number of 64 bits.
+// appendDecimal is jsonvalue.AppendDecimal, without a big.Int for a number of up to 56 bits.
 func appendDecimal(dst, unscaled []byte, scale int) []byte {
 	const zeros = "0000000000000000000"
-	if len(unscaled) == 0 || len(unscaled) > 8 || scale < 0 || scale >= len(zeros) {
+	if len(unscaled) == 0 || len(unscaled) > 7 || scale < 0 || scale >= len(zeros) {
 		return jsonvalue.AppendDecimal(dst, jsonvalue.Unscaled(unscaled), scale)
 	}
 	n := int64(int8(unscaled[0]))
@@ -172,7 +176,7 @@ func appendDecimal(dst, unscaled []byte, scale int) []byte {
 	if n < 0 {
 		dst, n = append(dst, '-'), -n
 	}
-	digits := strconv.AppendUint(append(make([]byte, 0, 40), zeros...), uint64(n), 10)
+	digits := jsonscan.AppendInt(append(make([]byte, 0, 48), zeros...), n)
 	point := len(digits) - scale
 	if dst = append(dst, digits[min(len(zeros), point-1):point]...); scale > 0 {
 		dst = append(append(dst, '.'), digits[point:]...)

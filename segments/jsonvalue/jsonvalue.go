@@ -2,7 +2,6 @@
 package jsonvalue
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json/jsontext"
@@ -41,31 +40,60 @@ const BinarySuffix = "_base64"
 
 // AppendTime adds a time in UTC.
 func AppendTime(dst []byte, t time.Time, layout string) []byte {
-	t = t.UTC()
-	year, month, day := t.Date()
-	if uint(year) > 9999 || layout != Date && layout != Local && layout != Timestamp {
-		return append(t.AppendFormat(append(dst, '"'), layout), '"')
+	const secondsPerDay = 24 * 60 * 60
+	const first, end = -719468 * secondsPerDay, 2932897 * secondsPerDay // 0000-03-01 and 10000-01-01
+	seconds := t.Unix()
+	if seconds < first || seconds >= end || layout != Date && layout != Local && layout != Timestamp {
+		return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
 	}
+
 	// AppendFormat would take a twentieth of an import of rows that have one time each.
-	two := func(before byte, n int) { dst = append(dst, before, '0'+byte(n)/10, '0'+byte(n)%10) }
-	two('"', year/100)
-	dst = append(dst, '0'+byte(year%100)/10, '0'+byte(year%10))
-	two('-', int(month))
-	if two('-', day); layout == Date {
-		return append(dst, '"')
+	const blank = `"0000-00-00T00:00:00.000000000`
+	const dateEnd, secondsEnd = len(`"0000-00-00`), len(`"0000-00-00T00:00:00`)
+	from := len(dst)
+	dst = append(dst, blank...)
+	text := (*[len(blank)]byte)(dst[from:])
+	two := func(at int, n uint32) { text[at], text[at+1] = '0'+byte(n/10), '0'+byte(n%10) }
+	year, month, day := dateOf(uint32(uint64(seconds-first) / secondsPerDay))
+	two(1, year/100)
+	two(3, year%100)
+	two(6, month)
+	two(9, day)
+	if layout == Date {
+		return append(dst[:from+dateEnd], '"')
 	}
-	hour, minute, second := t.Clock()
-	two('T', hour)
-	two(':', minute)
-	if two(':', second); t.Nanosecond() > 0 {
-		point := len(dst)
-		dst = bytes.TrimRight(strconv.AppendInt(dst, int64(1e9+t.Nanosecond()), 10), "0")
-		dst[point] = '.' // in place of the 1
+	clock := uint32(uint64(seconds-first) % secondsPerDay)
+	two(12, clock/3600)
+	two(15, clock/60%60)
+	two(18, clock%60)
+	length := secondsEnd
+	if nanos := uint32(t.Nanosecond()); nanos > 0 {
+		two(21, nanos/1e7)
+		two(23, nanos/1e5%100)
+		two(25, nanos/1e3%100)
+		two(27, nanos/10%100)
+		text[29] += byte(nanos % 10)
+		for length = len(text); text[length-1] == '0'; {
+			length--
+		}
 	}
+	dst = dst[:from+length]
 	if layout == Timestamp {
 		dst = append(dst, 'Z')
 	}
 	return append(dst, '"')
+}
+
+// dateOf returns the date that is so many days after 0000-03-01. A year that begins in March has its leap day at its end.
+func dateOf(days uint32) (year, month, day uint32) {
+	const daysPer400Years, daysPer4Years = 146097, 1461
+	century, dayOfCentury := (4*days+3)/daysPer400Years, (4*days+3)%daysPer400Years/4
+	year, dayOfYear := 100*century+(4*dayOfCentury+3)/daysPer4Years, (4*dayOfCentury+3)%daysPer4Years/4
+	month, day = (5*dayOfYear+2)/153+3, (5*dayOfYear+2)%153/5+1 // five months from March on have 153 days
+	if month > 12 {
+		return year + 1, month - 12, day
+	}
+	return year, month, day
 }
 
 // AppendText adds a text.
