@@ -14,18 +14,23 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// A load is the next queue of a cursor. Bare records, which are neither decoded nor mapped, depend on no others, so another goroutine makes their load while the merge passes
-// the queue before it. Any others take turns at the one decoder of the import, which has its own goroutines.
+// A load is the next queue of a cursor. A twin of the import's decoder makes it on another goroutine, while the merge passes the queue before
+// it. Bare records, which are neither decoded nor mapped, are then complete, and decoded ones are drafts; see drafts.go. Records that are
+// mapped depend on each other, so they take turns at the one decoder of the import, which has its own goroutines.
 type load struct {
 	memory *queueMemory // whose slots are the queue
 	unread *unread
+	piece  []byte               // the batches that have its records
 	gap    segments.Null[int64] // the first offset that Kafka has cleaned
 	err    error
+
+	endsUndrafted bool // its last record has no draft
 }
 
 // queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
 type queueMemory struct {
 	slots    []queued
+	kinds    []uint8 // of each slot, if these have drafts
 	records  arena.Of[unusual]
 	messages arena.Messages
 	plain    plain.Memory
@@ -37,7 +42,7 @@ func (q *queueMemory) reset() {
 	q.messages.Reset()
 	q.plain.Reset()
 	clear(q.slots) // large values are in no arena
-	q.slots, q.bytes = q.slots[:0], 0
+	q.slots, q.kinds, q.bytes = q.slots[:0], q.kinds[:0], 0
 }
 
 // heldBytes is about how much memory it holds, with the slots that an earlier queue has needed.
@@ -50,22 +55,34 @@ type decoder struct {
 	pieces *format.Fetched
 	reader *format.Reader
 
+	makesDrafts bool
+
 	decoded format.Record
 	forms   plain.Forms
 	maker   messageMaker
 }
 
-// barePieceBytes bounds the batches of one load of bare records, so that its memory is used again soon.
-const barePieceBytes = 128 << 10
+// twinPieceBytes bounds the batches of a load that a twin can make, so that its memory is used again soon.
+const twinPieceBytes = 128 << 10
 
-// newTwins returns a decoder for each core, or nil if records are not bare.
-func newTwins(pieces *format.Fetched) chan *decoder {
-	if !pieces.IsBare() {
-		return nil
+// next sets d.decoded to the next record of a partition. bad is its error if it is a bad record.
+func (d *decoder) next(c *cursor) (bad, err error) {
+	err = d.reader.Next(&d.decoded)
+	if err == nil || err == io.EOF {
+		return nil, err
 	}
+	if inRecord, ok := errors.AsType[*format.Error](err); ok && inRecord.IsRecord {
+		inRecord.Place = fmt.Sprintf("partition %d, %s", c.number, inRecord.Place)
+		return err, nil
+	}
+	return nil, fmt.Errorf("partition %d, %w", c.number, err)
+}
+
+// newTwins returns a decoder for each core.
+func newTwins(pieces *format.Fetched) chan *decoder {
 	twins := make(chan *decoder, runtime.GOMAXPROCS(0))
 	for range cap(twins) {
-		d := new(decoder)
+		d := &decoder{makesDrafts: !pieces.IsBare()}
 		d.pieces, d.reader = pieces.Twin()
 		twins <- d
 	}
@@ -74,8 +91,15 @@ func newTwins(pieces *format.Fetched) chan *decoder {
 
 // loadAhead begins the next load of a cursor if that is possible. Its batches are in memory, or were asked for.
 func (m *merger) loadAhead(c *cursor) {
-	if m.twins == nil || c.read >= c.end.Stable || c.memory.bytes > 2*m.share {
+	if !m.decoder.pieces.HasTwins() || c.read >= c.end.Stable || c.memory.bytes > 2*m.share {
 		return
+	}
+	if m.undraftedLoads > 0 {
+		m.undraftedLoads--
+		return
+	}
+	if m.twins == nil {
+		m.twins = newTwins(m.decoder.pieces)
 	}
 	l, result := &load{memory: m.runs.freeMemory()}, make(chan *load, 1)
 	c.loading = result
@@ -97,7 +121,11 @@ func (m *merger) takeLoad(c *cursor) *load {
 	c.memory = nil
 	if loading := c.loading; loading != nil {
 		c.loading = nil
-		return <-loading
+		l := <-loading
+		if l.err == nil {
+			l.err = m.settle(c, l)
+		}
+		return l
 	}
 	l := &load{memory: m.runs.freeMemory()}
 	m.prefetch(c)
@@ -110,7 +138,12 @@ func (m *merger) takeLoad(c *cursor) *load {
 
 // decode gives a load the records of the next piece of its reply, as far as there is room.
 func (m *merger) decode(d *decoder, c *cursor, l *load) error {
-	piece, end := l.unread.piece(min(c.pieceBytes, m.mostPieceBytes))
+	most := c.pieceBytes
+	if d.makesDrafts || d.pieces.IsBare() {
+		most = min(most, twinPieceBytes)
+	}
+	piece, end := l.unread.piece(most)
+	l.piece = piece
 	pass := func(offset int64) {
 		if offset > c.read && !l.gap.Valid {
 			l.gap = segments.Some(c.read)
@@ -134,7 +167,7 @@ func (m *merger) decode(d *decoder, c *cursor, l *load) error {
 	memory := l.memory
 	memory.reset()
 	for memory.bytes < m.share {
-		err := d.reader.Next(&d.decoded)
+		bad, err := d.next(c)
 		if err == io.EOF {
 			pass(end)
 			if memory.bytes < m.share/2 {
@@ -142,13 +175,16 @@ func (m *merger) decode(d *decoder, c *cursor, l *load) error {
 			}
 			return nil
 		}
-		if bad, ok := errors.AsType[*format.Error](err); ok && bad.IsRecord {
-			bad.Place = fmt.Sprintf("partition %d, %s", c.number, bad.Place)
-		} else if err != nil {
-			return fmt.Errorf("partition %d, %w", c.number, err)
+		if err != nil {
+			return err
 		}
 		memory.slots = append(grow.Room(memory.slots, 1), queued{offset: c.read - 1, time: time})
-		memory.bytes += m.keep(d, l, placed{&memory.slots[len(memory.slots)-1], c}, err)
+		q := &memory.slots[len(memory.slots)-1]
+		if !d.makesDrafts {
+			memory.bytes += m.keep(d, l, placed{q, c}, bad)
+		} else if !m.draft(d, l, q, bad) {
+			return nil
+		}
 	}
 	c.pieceBytes = min(c.pieceBytes, int64(len(piece))) / 2
 	return nil

@@ -41,9 +41,11 @@ type merger struct {
 	replyBytes int64            // bytes of batches that a cursor may hold in memory
 	spill      spillFile
 
-	decoder        decoder
-	twins          chan *decoder // that are idle; nil unless records are bare
-	mostPieceBytes int64
+	decoder decoder
+	twins   chan *decoder // that are idle; nil before the first is needed
+
+	undraftedLoads  int   // how many of the next loads no twin makes
+	confirmedDrafts int64 // that were not decoded again
 
 	fetchCtx context.Context // ends with the pass
 	fetches  sync.WaitGroup
@@ -76,7 +78,7 @@ const (
 )
 
 func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format.Fetched, reader *format.Reader) error {
-	m.source, m.decoder, m.twins = known, decoder{pieces: pieces, reader: reader}, newTwins(pieces)
+	m.source, m.decoder = known, decoder{pieces: pieces, reader: reader}
 	if known.Topic != "" && known.Topic != m.Address.Topic {
 		return &format.Error{Place: "topic " + m.Address.Topic, Err: option.Errorf("source %q is the topic %s of Kafka; to add this one too, use a new {source NAME}", known.Name, known.Topic)}
 	}
@@ -109,10 +111,6 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 	m.share = max(1, min(fetchBytes, buffer/max(active, 1)*2/3))
 	m.share = max(1, m.share/3) // beside a cursor's queue there are its next load, and earlier queues that runs refer to
 	m.runs.mostRetired = m.share * active
-	m.mostPieceBytes = m.share
-	if pieces.IsBare() {
-		m.mostPieceBytes = barePieceBytes
-	}
 	m.replyBytes = max(1, min(fetchBytes, buffer/max(active, 1)/3))
 	for _, c := range m.cursors {
 		c.maxBytes = int32(min(m.replyBytes, firstFetchBytes))

@@ -2,13 +2,14 @@ package kafka
 
 import (
 	"fmt"
-	"strconv"
+	"slices"
 	"unsafe"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/plain"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
+	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -86,9 +87,11 @@ type messageMaker struct {
 
 // withPlace returns some headers, and behind them the properties of a record's place.
 func (m *messageMaker) withPlace(headers []segments.Property, p placed) []segments.Property {
-	m.digits = strconv.AppendInt(m.digits[:0], p.offset, 10)
-	m.properties = append(m.properties[:0], headers...)
-	m.properties = append(m.properties, segments.Property{Key: PartitionProperty, Value: p.from.name}, segments.Property{Key: OffsetProperty, Value: m.digits})
+	m.digits = jsonscan.AppendInt(m.digits[:0], p.offset)
+	m.properties = slices.Grow(append(m.properties[:0], headers...), 2)[:len(headers)+2]
+	partition, offset := &m.properties[len(headers)], &m.properties[len(headers)+1]
+	partition.Key, partition.Value = PartitionProperty, p.from.name
+	offset.Key, offset.Value = OffsetProperty, m.digits
 	return m.properties
 }
 

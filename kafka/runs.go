@@ -30,6 +30,7 @@ type runs struct {
 	free    []*queueMemory // that no run refers to any more
 
 	retired, mostRetired int64 // bytes of the memories in all runs
+	lastLength           int   // records of the run that was collected last
 }
 
 // run is some plain records in the order of the merge.
@@ -90,7 +91,7 @@ func (m *merger) collect(b rows.Batching) {
 	if r.stepErr != nil || !m.isPlain(b) {
 		return
 	}
-	next := &run{offer: appender.Offer{Why: record.ShortRun}}
+	next := &run{offer: appender.Offer{Why: record.ShortRun}, records: make([]placed, 0, r.lastLength+r.lastLength/8)}
 	r.list = append(r.list, next)
 	most := plain.FullBytes(b, m.waiting[0].queue[0].Value)
 	var size int64
@@ -105,6 +106,7 @@ func (m *merger) collect(b rows.Batching) {
 		size += q.Bytes() + placeBytes
 		r.stepErr = m.step(m.fetchCtx)
 	}
+	r.lastLength = len(next.records)
 	// The rows of a short run are better joined with their neighbours in a block.
 	next.isFull = size >= most/2
 	if next.isFull {

@@ -15,6 +15,8 @@ type avroEvents struct {
 	rows    schema.Selection // of each event
 	members schema.Selection // of one with new texts; see eventParser.takeMembers
 	known   []envelopeTexts
+
+	times eventTimes // of the event that was parsed last
 }
 
 // envelopeTexts is one combination of texts.
@@ -56,25 +58,27 @@ func newAvroEvents(s *Settings) *avroEvents {
 	return a
 }
 
-// parse completes the event of a parser, which has its key, and returns its times. It reports false for an unusual or wrong value.
-func (a *avroEvents) parse(p *eventParser, reader *schema.Reader, value []byte) (_ schema.Decoded, _ eventTimes, ok bool) {
+// parse completes the event of a parser, which has its key, and sets a.times. It reports false for an unusual or wrong value.
+func (a *avroEvents) parse(p *eventParser, reader *schema.Reader, value []byte) (types *declared.Type, isRevised, ok bool) {
 	decoded, ok := reader.Select(value, &a.rows)
 	if !ok {
-		return decoded, eventTimes{}, false
+		return nil, false, false
 	}
 	e, texts := &p.event, a.textsOf(decoded.Types)
 	if texts == nil {
 		decoded, ok = reader.Select(value, &a.members)
 		if !ok || !p.takeMembers(a.members.Values) {
-			return decoded, eventTimes{}, false
+			return nil, false, false
 		}
 		a.remember(decoded.Types, e)
-		return decoded, e.times(), true
+		a.times = e.times()
+		return decoded.Types, decoded.IsRevised, true
 	}
 	e.Op, e.Source.Snapshot, e.Source.Connector, e.table = texts.op, texts.snapshot, texts.connector, texts.table
 	e.Before, e.After = a.rows.Values[avroBefore], a.rows.Values[avroAfter]
+	a.setTimes()
 	hasRow := len(e.After) > 0 && e.After[0] != 'n'
-	return decoded, a.times(), hasRow || e.Op == "d" // other members tell what an event without a row means
+	return decoded.Types, decoded.IsRevised, hasRow || e.Op == "d" // other members tell what an event without a row means
 }
 
 // textsOf returns the texts of the event that was selected last, or nil if they are new.
@@ -98,14 +102,11 @@ func (a *avroEvents) remember(types *declared.Type, e *event) {
 	})
 }
 
-// times is envelope.times for the event that was selected last.
-func (a *avroEvents) times() eventTimes {
-	n := a.rows.Numbers
-	millis := func(path int) segments.Null[segments.Millis] {
-		return segments.Null[segments.Millis]{V: segments.Millis(max(n[path], 0)), Valid: n[path] >= 0}
-	}
-	return eventTimes{
-		made: millis(avroMade), changed: millis(avroChanged), micros: n[avroMicros], nanos: n[avroNanos],
-		madeNanos: max(n[avroMadeNanos], 0), lsn: max(n[avroLSN], 0), pos: max(n[avroPos], 0),
-	}
+// setTimes is envelope.times for the event that was selected last.
+func (a *avroEvents) setTimes() {
+	n, t := a.rows.Numbers, &a.times
+	t.made.V, t.made.Valid = segments.Millis(max(n[avroMade], 0)), n[avroMade] >= 0
+	t.changed.V, t.changed.Valid = segments.Millis(max(n[avroChanged], 0)), n[avroChanged] >= 0
+	t.micros, t.nanos = n[avroMicros], n[avroNanos]
+	t.madeNanos, t.lsn, t.pos = max(n[avroMadeNanos], 0), max(n[avroLSN], 0), max(n[avroPos], 0)
 }

@@ -24,7 +24,8 @@ type decoding struct {
 	schemas   *schemas // nil without Avro and Protobuf
 	events    *events  // nil without change events
 
-	message [1]segments.Message
+	message     [1]segments.Message
+	hasAccepted bool // what a worker has made of the last record
 }
 
 // newDecoding decodes the records that a format reads from in.
@@ -48,11 +49,12 @@ func newDecoding(records format, in io.Reader, s *Settings) *decoding {
 }
 
 func (f *decoding) Next(rec *Record) error {
-	p, err := f.ahead.next()
+	p, err := f.next()
 	for f.pieces != nil && !f.pieces.keeps(&p.Record, err) {
-		p, err = f.ahead.next()
+		p, err = f.next()
 	}
-	if p.decoded.ok && f.accept(rec, p) {
+	f.hasAccepted = p.decoded.ok && f.accept(rec, p)
+	if f.hasAccepted {
 		return nil
 	}
 	*rec = p.Record
@@ -62,9 +64,16 @@ func (f *decoding) Next(rec *Record) error {
 	return f.decodeInTurn(rec)
 }
 
+func (f *decoding) next() (*pending, error) {
+	if f.pieces != nil && f.pieces.isSeeking {
+		return f.ahead.takeLast()
+	}
+	return f.ahead.next()
+}
+
 // accept sets rec to what a worker has decoded, and reports whether that is right after the records so far.
 func (f *decoding) accept(rec *Record, p *pending) bool {
-	if f.schemas != nil && !f.agrees(p.Messages[0]) {
+	if f.schemas != nil && !f.schemas.reader.Agrees(p.Messages[0].Key, headerOfName(&p.Messages[0], schema.KeyHeader)) {
 		return false
 	}
 	d := &p.decoded
@@ -75,11 +84,6 @@ func (f *decoding) accept(rec *Record, p *pending) bool {
 		f.schemas.noteMeaning(rec)
 	}
 	return f.events == nil || f.events.accept(rec, &d.change)
-}
-
-// agrees reports whether the keys so far say that a worker has read the key of a message in the right way.
-func (f *decoding) agrees(m segments.Message) bool {
-	return f.schemas.reader.Agrees(m.Key, takeHeader(&m, schema.KeyHeader))
 }
 
 func (f *decoding) decodeInTurn(rec *Record) error {

@@ -26,6 +26,9 @@ type events struct {
 	named        table // whose Record.Table is name
 	name         string
 
+	last     *table // of the last whole event; a table never changes
+	lastName string
+
 	// The last delete that has a log position but no change id, as those of MySQL. The insert of a key update follows it.
 	deletedKey []byte
 	deletedAt  int64
@@ -88,10 +91,13 @@ func (f *events) apply(rec *Record, c *change) error {
 	}
 	if c.table != nil {
 		rec.Order = c.order
-		rec.Table, rec.IsUpdate = f.nameOf(c.table), c.isUpdate
+		if c.table != f.last {
+			f.last, f.lastName = c.table, f.nameOf(c.table)
+			f.see(c.table)
+		}
+		rec.Table, rec.IsUpdate = f.lastName, c.isUpdate
 		rec.Columns, rec.ChangedAt = c.columns, c.changedAt
 		rec.ColumnsOf, record.NotesOf(rec).Server = rec.Table, c.table.Server
-		f.see(c.table)
 	}
 	if c.addedTable != nil {
 		rec.Columns, rec.ChangedAt = FixedColumns, c.changedAt
@@ -141,8 +147,13 @@ func (f *events) eventOf(c *change) EventKind {
 	return c.event
 }
 
+// isDeleteByPlace reports whether a change is a delete that has a log position but no change id.
+func (c *change) isDeleteByPlace() bool {
+	return c.message.Value == nil && c.order[1] != 0 && c.message.Change == (segments.ChangeID{})
+}
+
 func (f *events) noteDelete(c *change) {
-	if c.message.Value == nil && c.order[1] != 0 && c.message.Change == (segments.ChangeID{}) {
+	if c.isDeleteByPlace() {
 		f.deletedKey, f.deletedAt = append(f.deletedKey[:0], c.message.Key...), c.order[1]
 	}
 }
@@ -167,7 +178,9 @@ func (f *events) noteOmission(rec *Record, c *change) {
 
 func (f *events) add(m *segments.Message) {
 	f.messages, f.unsent = append(f.messages, *m), nil
-	f.staleKeys = slices.DeleteFunc(f.staleKeys, func(key []byte) bool { return bytes.Equal(key, m.Key) })
+	if len(f.staleKeys) > 0 {
+		f.staleKeys = slices.DeleteFunc(f.staleKeys, func(key []byte) bool { return bytes.Equal(key, m.Key) })
+	}
 }
 
 // end gives a record the messages that were added.

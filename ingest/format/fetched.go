@@ -18,9 +18,14 @@ type Fetched struct {
 	keep  func(*Record) bool
 	drop  func() // forgets what was read ahead; may be nil
 
-	// Those of the Reader, if IsBare.
-	bare *Settings
-	in   *source
+	isSeeking bool // only the record at From is wanted
+
+	// Those of the Reader, if it HasTwins.
+	settings *Settings
+	in       *source
+	voucher  *voucher // nil if it IsBare
+
+	drafter *drafter // only of a twin that is not bare
 }
 
 // Read has nothing: the pieces come by Set.
@@ -42,18 +47,38 @@ func (f *Fetched) Set(batches []byte, keep func(*Record) bool) {
 	f.piece.Reset(batches)
 	f.log.in.Reset(&f.piece)
 	f.log.least, f.log.line, f.log.gapEnd, f.log.left, f.keep = 0, 0, 0, 0, keep
+	f.isSeeking = false
+	if f.drafter != nil {
+		f.drafter.kinds = f.drafter.kinds[:0]
+	}
+}
+
+// Seek makes the record at an offset the next one that the Reader returns. It lies in the first of some whole batches. Seeking forward
+// within a batch is cheap. Seek is for the packages of this module.
+func (f *Fetched) Seek(batches []byte, offset int64) {
+	isSamePiece := len(batches) > 0 && len(batches) == len(f.whole) && &batches[0] == &f.whole[0]
+	if !f.isSeeking || !isSamePiece || offset <= f.From {
+		f.Set(batches, func(rec *Record) bool { return rec.Offset.V == f.From })
+	}
+	f.From, f.isSeeking = offset, true
 }
 
 // IsBare reports whether the Reader decodes and maps nothing. Its records then differ only in their places in the log, their single
 // messages and Record.Unsure, unless they are markers or bad. It is for the packages of this module.
-func (f *Fetched) IsBare() bool { return f.bare != nil }
+func (f *Fetched) IsBare() bool { return f.settings != nil && f.voucher == nil && f.drafter == nil }
 
-// Twin returns another input like one that IsBare, and its Reader, which needs no Close. Each can be used on another goroutine. It is
-// for the packages of this module.
+// HasTwins reports whether the Reader maps and drops nothing, so that Twin may be called. It is for the packages of this module.
+func (f *Fetched) HasTwins() bool { return f.settings != nil }
+
+// Twin returns another input like one that HasTwins, and its Reader, which decodes nothing and needs no Close. Each can be used on another
+// goroutine. It is for the packages of this module.
 func (f *Fetched) Twin() (*Fetched, *Reader) {
-	twin := &Fetched{bare: f.bare, in: f.in}
-	r := &Reader{format: twin.open(f.bare), in: f.in}
-	r.addLastLayers(f.bare)
+	twin := &Fetched{settings: f.settings, in: f.in}
+	r := &Reader{format: twin.open(f.settings), in: f.in}
+	if !f.IsBare() {
+		twin.drafter = &drafter{worker: newWorker(f.settings)}
+	}
+	r.addLastLayers(f.settings)
 	return twin, r
 }
 

@@ -375,6 +375,9 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		decoded := newDecoding(r.format, in, s)
 		r.onClose(decoded.close)
 		r.format, r.batches.source = decoded, nil
+		if fetched := decoded.pieces; fetched != nil && !s.mapsValues() && len(s.Drop) == 0 && !s.IsFullLoad {
+			fetched.settings, fetched.in, fetched.voucher = s, r.in, &voucher{decoded, &r.speller}
+		}
 		if lines, ok := decoded.ahead.in.(*eventLines); ok && lines.pauses && !s.KeysAsWritten {
 			r.batches.source = &eventBatches{decoding: decoded, lines: lines}
 		}
@@ -405,7 +408,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		r.addLayer(&fullLoad{format: r.format})
 	}
 	if fetched, ok := r.format.(fetchedFormat); ok {
-		fetched.bare, fetched.in = s, r.in
+		fetched.settings, fetched.in = s, r.in
 	}
 	r.addLastLayers(s)
 }

@@ -177,12 +177,12 @@ func (d *pulsarDecoder) decodeKey(rec *Record, m *segments.Message) (err error) 
 		if err != nil {
 			return err
 		}
-		return d.binary.setKey(rec, m, key)
+		return d.binary.setKey(rec, m, &key)
 	case d.key.kind == "JSON":
 		if !jsontext.Value(m.Key).IsValid() {
 			return errors.New("it is no JSON")
 		}
-		return d.binary.setKey(rec, m, schema.Decoded{JSON: bytes.TrimSpace(m.Key)})
+		return d.binary.setKey(rec, m, &schema.Decoded{JSON: bytes.TrimSpace(m.Key)})
 	default:
 		m.Key, err = d.key.textOf(m.Key)
 	}

@@ -75,17 +75,16 @@ func (f *schemas) decodeKey(rec *Record, m *segments.Message) error {
 	if m.Key == nil {
 		return nil
 	}
-	decoded := *m
-	key, err := f.reader.Key(m.Key, takeHeader(&decoded, schema.KeyHeader), m.Value)
+	key, err := f.reader.Key(m.Key, headerOfName(m, schema.KeyHeader), m.Value)
 	if err != nil || key.JSON == nil {
 		return err
 	}
-	m.Properties = decoded.Properties
-	return f.setKey(rec, m, key)
+	takeHeader(m, schema.KeyHeader)
+	return f.setKey(rec, m, &key)
 }
 
 // setKey gives a message a key that was decoded.
-func (f *schemas) setKey(rec *Record, m *segments.Message, key schema.Decoded) (err error) {
+func (f *schemas) setKey(rec *Record, m *segments.Message, key *schema.Decoded) (err error) {
 	m.Key = key.Bare
 	if key.Bare == nil {
 		m.Key, err = f.keyOf(key.JSON)
@@ -158,4 +157,14 @@ func takeHeader(m *segments.Message, name string) []byte {
 		}
 	}
 	return nil
+}
+
+// headerOfName returns the last header of a name, or nil.
+func headerOfName(m *segments.Message, name string) (value []byte) {
+	for i := range m.Properties {
+		if m.Properties[i].Key == name {
+			value = m.Properties[i].Value
+		}
+	}
+	return value
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // worker decodes records before it is their turn, on any goroutine; see decoding. Its results are valid until reset.
@@ -63,17 +64,21 @@ func (w *worker) decode(p *pending) {
 	case w.isOfLines:
 		d.message = lineMessage
 		d.ok = w.events.scanLine(p.Text) && w.events.interpret(&d.change) == nil
-	case len(p.Messages) != 1:
-	case w.schemas != nil:
-		d.message = p.Messages[0]
-		d.ok = w.withSchema(d)
-	default:
-		d.message = p.Messages[0]
-		d.ok = w.events.decode(&d.change) == nil
+	case len(p.Messages) == 1:
+		d.ok = w.decodeMessage(d, &p.Messages[0])
 	}
 	if d.ok {
 		d.message.Key, d.message.Value, d.oldKey = w.keep(d.message.Key), w.keep(d.message.Value), w.keep(d.oldKey)
 	}
+}
+
+// decodeMessage reports whether it has decoded a message. The result is valid until the next call.
+func (w *worker) decodeMessage(d *decoded, m *segments.Message) bool {
+	d.message = *m
+	if w.schemas != nil {
+		return w.withSchema(d)
+	}
+	return w.events.decode(&d.change) == nil
 }
 
 // keep copies bytes out of the memory that a decoder reuses.
@@ -92,9 +97,9 @@ func (w *worker) withSchema(d *decoded) bool {
 		return false
 	}
 	if e := w.events; w.avro != nil && header == nil && len(m.Value) > 0 && e.parseKey(m.Key) == nil {
-		if v, times, ok := w.avro.parse(&e.eventParser, &w.schemas.reader, m.Value); ok {
-			d.types, d.isRevised = v.Types, d.isRevised || rec.IsRevised || v.IsRevised
-			return e.interpretAt(&d.change, &times) == nil
+		if types, isRevised, ok := w.avro.parse(&e.eventParser, &w.schemas.reader, m.Value); ok {
+			d.types, d.isRevised = types, d.isRevised || rec.IsRevised || isRevised
+			return e.interpretAt(&d.change, &w.avro.times) == nil
 		}
 	}
 	err := w.schemas.decodeValue(rec, m, header)

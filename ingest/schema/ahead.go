@@ -19,15 +19,43 @@ var errNotAhead = errors.New("it cannot be decoded ahead of its turn")
 
 // Agrees reports whether Key would now return what a Reader of Ahead has made of a key, and learn nothing from it.
 func (r *Reader) Agrees(key, header []byte) bool {
-	switch id, _, _ := readID(key); {
-	case r.Decoder.file != nil:
+	if r.Decoder.file != nil {
 		return true
-	case header == nil && id.number == 0:
-		return r.hasBinaryKeys || !isBinary(key)
-	case header == nil && isDoubtful(key, id):
+	}
+	switch KindOfKey(key, header) {
+	case textKey:
+		return true
+	case binaryKey:
+		return r.hasBinaryKeys
+	case doubtfulKey:
 		return r.hasOtherKeys && !r.hasBinaryKeys && r.Earlier == nil
 	}
 	return r.hasOtherKeys
+}
+
+// KeyKind is all of a key that Reader.Agrees depends on. It is for the packages of this module.
+type KeyKind uint8
+
+const (
+	framedKey KeyKind = iota
+	doubtfulKey
+	textKey
+	binaryKey
+)
+
+// KindOfKey returns the kind of a key with a KeyHeader, which may be nil.
+func KindOfKey(key, header []byte) KeyKind {
+	switch id, _, _ := readID(key); {
+	case header != nil:
+		return framedKey
+	case id.number == 0 && isBinary(key):
+		return binaryKey
+	case id.number == 0:
+		return textKey
+	case isDoubtful(key, id):
+		return doubtfulKey
+	}
+	return framedKey
 }
 
 // Selection names the members of values that Reader.Select decodes.
@@ -77,6 +105,43 @@ type selected struct {
 	path   int        // its index
 	record *avroType  // if it is entered
 	inner  []selected // for the fields of that
+
+	// The forms of the first branches of a union, or else the form of the type. They spare each value a walk through the types.
+	forms    [4]wireForm
+	branches uint8 // how many of the forms are those of branches
+}
+
+// wireForm is how a value is passed over.
+type wireForm uint8
+
+const (
+	otherForm wireForm = iota
+	nullForm
+	longForm
+	timeForm // a long
+	stringForm
+)
+
+func formOf(t *avroType) wireForm {
+	switch {
+	case t.scalar == avroNull:
+		return nullForm
+	case t.scalar == avroLong && t.time.append != nil:
+		return timeForm
+	case t.scalar == avroLong:
+		return longForm
+	case t.scalar == avroString:
+		return stringForm
+	}
+	return otherForm
+}
+
+func (field *selected) setType(t *avroType) {
+	field.typ, field.forms[0] = t, formOf(t)
+	field.branches = uint8(min(len(t.branches), len(field.forms)))
+	for i, branch := range t.branches[:field.branches] {
+		field.forms[i] = formOf(branch)
+	}
 }
 
 // Select is Value for a record of Avro of which only some members are needed. It checks the others without making
@@ -129,7 +194,7 @@ func (s *Selection) plan(t *avroType, outer []string) []selected {
 	for i, f := range t.fields {
 		path := append(slices.Clip(outer), f.name)
 		at := slices.IndexFunc(s.Paths, func(p []string) bool { return slices.Equal(p[:min(len(p), len(path))], path) })
-		plan[i].typ = f.typ
+		plan[i].setType(f.typ)
 		switch {
 		case at < 0, f.isBytes: // which has another name
 		case len(s.Paths[at]) == len(path):
@@ -151,19 +216,22 @@ func (r *avroReader) selected(t *avroType, plan []selected, s *Selection) {
 	data, textBytes := r.data, 0
 	for i := range plan {
 		field, begin := &plan[i], data
-		typ := field.typ
-		if len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(typ.branches) {
-			typ, data = typ.branches[data[0]>>1], data[1:]
+		form := field.forms[0]
+		if field.branches > 0 {
+			form = otherForm
+			if len(data) > 0 && data[0]&1 == 0 && data[0]>>1 < field.branches {
+				form, data = field.forms[data[0]>>1&3], data[1:]
+			}
 		}
 		switch {
 		case field.use == asJSON, field.use == entered:
 			r.data = begin
 			r.selectedField(field, s)
 			data = r.data
-		case typ.scalar == avroNull:
-		case typ.scalar == avroLong:
+		case form == nullForm:
+		case form == longForm, form == timeForm:
 			n, length := varint(data)
-			if length <= 0 || (field.use == asNumber && (n < 0 || typ.time.append != nil)) {
+			if length <= 0 || (field.use == asNumber && (n < 0 || form == timeForm)) {
 				r.fail("a number is unusual")
 				return
 			}
@@ -174,7 +242,7 @@ func (r *avroReader) selected(t *avroType, plan []selected, s *Selection) {
 		case field.use == asNumber:
 			r.fail("a number is of another type")
 			return
-		case typ.scalar == avroString && len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(data):
+		case form == stringForm && len(data) > 0 && data[0]&0x81 == 0 && int(data[0]>>1) < len(data):
 			textBytes += int(data[0] >> 1)
 			data = data[1+data[0]>>1:]
 		default:
