@@ -252,3 +252,28 @@ func TestDraftsEqualRecordsThatAreDecodedInTurn(t *testing.T) {
 		t.Errorf("only %d of %d records were drafted", confirmed, seeds*count)
 	}
 }
+
+// eventOfOrders returns a record with a change event whose row has a note.
+func eventOfOrders(topic, key, snapshot, note string) *kgo.Record {
+	const event = `{"after":{"note":%q},"source":{"connector":"postgresql","snapshot":%q,"table":"orders"},"op":"r"}`
+	return &kgo.Record{Topic: topic, Timestamp: time.UnixMilli(1000), Key: []byte(key), Value: fmt.Appendf(nil, event, note, snapshot)}
+}
+
+// The last row of a snapshot does not end it if its key says that several tables share the topic.
+func TestEachEndOfASnapshotIsJudgedByItsOwnKey(t *testing.T) {
+	c := newCluster(t)
+	from := c.create(1, forever)
+	var records []*kgo.Record
+	for n := range 200 {
+		key := []string{`{"id":1,"__dbz__physicalTableIdentifier":"db.public.orders"}`, `{"id":1}`}[n%2]
+		records = append(records, eventOfOrders(from.Topic, key, "last", ""))
+	}
+	c.must(c.client.ProduceSync(c.Context(), records...).FirstErr())
+
+	s, bounds := format.Settings{Name: format.KafkaLog, Value: format.Debezium}, MergeSettings{BufferBytes: 40_000}
+	got := c.readAll(&merger{MergeSettings: bounds}, from, s, false)
+	want := c.readAll(&merger{MergeSettings: bounds, undraftedLoads: math.MaxInt}, from, s, false)
+	if !slices.Equal(got, want) {
+		t.Errorf("%.1000s", difference(got, want))
+	}
+}

@@ -67,7 +67,8 @@ func (f *Fetched) Draft(rec *Record) (kind uint8, ok bool) {
 		rec.ChangedAt = d.changedAt
 	}
 	isOrdinary := w.events == nil || d.kind == rowChange && d.oldKey == nil && d.omission == nil && !d.isDeleteByPlace()
-	if !isOrdinary || record.NeedsPlace(rec) {
+	mayEndSnapshot := d.event == SnapshotEnd // its key decides that; see events.eventOf
+	if !isOrdinary || mayEndSnapshot || record.NeedsPlace(rec) {
 		return 0, true
 	}
 
