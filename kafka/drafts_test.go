@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -179,7 +180,9 @@ func describe(rec *format.Record, err error) string {
 		traits = append(traits, len(rec.Types.Fields))
 	}
 	for _, m := range rec.Messages {
-		traits = append(traits, m.Key == nil, m.Value == nil, m)
+		length := len(m.Value)
+		m.Value = m.Value[:min(length, 8<<10)]
+		traits = append(traits, m.Key == nil, m.Value == nil, length, m)
 	}
 	return fmt.Sprint(traits)
 }
@@ -276,4 +279,49 @@ func TestEachEndOfASnapshotIsJudgedByItsOwnKey(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("%.1000s", difference(got, want))
 	}
+}
+
+// A large record gets no draft, so a twin that read its batch would only add a copy for each core.
+func TestTwinsHoldNoLargeBatches(t *testing.T) {
+	const cores, largeBytes = 4, 6 << 20
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(cores))
+	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "compressed": kgo.Lz4Compression()} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			from := c.create(cores, map[string]string{"retention.ms": "-1", "max.message.bytes": fmt.Sprint(2 * largeBytes)})
+			producer := c.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(2*largeBytes))
+			for partition := range int32(cores) {
+				for _, note := range []string{"small", strings.Repeat("x", largeBytes)} {
+					r := eventOfOrders(from.Topic, `{"id":1}`, "true", note)
+					r.Partition = partition
+					c.must(producer.ProduceSync(c.Context(), r).FirstErr())
+				}
+			}
+			producer.Close()
+
+			s, bounds := format.Settings{Name: format.KafkaLog, Value: format.Debezium}, MergeSettings{BufferBytes: 40_000}
+			m := &merger{MergeSettings: bounds}
+			got := c.readAll(m, from, s, false)
+			if want := c.readAll(&merger{MergeSettings: bounds, undraftedLoads: math.MaxInt}, from, s, false); !slices.Equal(got, want) {
+				t.Errorf("%.1000s", difference(got, want))
+			}
+			if m.twins == nil {
+				t.Fatal("no twin has made a load")
+			}
+			withTwins := liveBytes()
+			m.twins = nil
+			if held := withTwins - liveBytes(); held > largeBytes/2 {
+				t.Errorf("the idle twins hold %d MiB", held>>20)
+			}
+			runtime.KeepAlive(m)
+		})
+	}
+}
+
+func liveBytes() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
 }

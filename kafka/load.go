@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
 	"github.com/ledgerfold/ledgerfold/internal/decode/plain"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -24,7 +25,7 @@ type load struct {
 	gap    segments.Null[int64] // the first offset that Kafka has cleaned
 	err    error
 
-	endsUndrafted bool // its last record has no draft
+	endsUndrafted bool // its last record has no draft, or the batch behind it is too large for drafts
 }
 
 // queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
@@ -111,6 +112,7 @@ func (m *merger) loadAhead(c *cursor) {
 		}
 		d := <-m.twins
 		l.err = m.decode(d, c, l)
+		d.pieces.Set(nil, nil) // an idle twin must not keep the reply in memory
 		m.twins <- d
 	})
 }
@@ -173,6 +175,10 @@ func (m *merger) decode(d *decoder, c *cursor, l *load) error {
 			if memory.bytes < m.share/2 {
 				c.pieceBytes = min(m.share, 2*max(c.pieceBytes, int64(len(piece))))
 			}
+			return nil
+		}
+		if errors.Is(err, record.ErrLargeBatch) {
+			l.endsUndrafted = true
 			return nil
 		}
 		if err != nil {

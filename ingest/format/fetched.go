@@ -77,6 +77,7 @@ func (f *Fetched) Twin() (*Fetched, *Reader) {
 	r := &Reader{format: twin.open(f.settings), in: f.in}
 	if !f.IsBare() {
 		twin.drafter = &drafter{worker: newWorker(f.settings)}
+		twin.log.leaveLarge() // the import's decoder reads each batch again, so each twin would only add a copy
 	}
 	r.addLastLayers(f.settings)
 	return twin, r

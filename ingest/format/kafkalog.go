@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -23,6 +24,9 @@ type kafkaLog struct {
 	in       *bufio.Reader
 	max      int64 // bytes of a batch
 	inflater inflater
+
+	maxHeaders  int64 // of a record
+	leavesLarge bool  // see leaveLarge
 
 	// unread returns the rest of the input if all of that lies in memory. It is nil otherwise.
 	unread func() []byte
@@ -84,7 +88,12 @@ const (
 )
 
 func newKafkaLog(in *bufio.Reader, s *Settings) format {
-	return &kafkaLog{in: in, max: s.MaxLineBytes, inflater: newInflater(s)}
+	return &kafkaLog{in: in, max: s.MaxLineBytes, inflater: newInflater(s), maxHeaders: s.MaxInflateBytes / propertyBytes}
+}
+
+// leaveLarge makes Next return record.ErrLargeBatch before a batch of more than keptBytes, whether it is stored so or inflates to that.
+func (f *kafkaLog) leaveLarge() {
+	f.leavesLarge, f.inflater.max = true, min(f.inflater.max, keptBytes)
 }
 
 func (f *kafkaLog) Next(rec *Record) error {
@@ -190,6 +199,8 @@ func (f *kafkaLog) readBatch() error {
 		return f.bad(option.Errorf("it has %d bytes, more than the %d allowed; {max-line} allows more", h.Length, f.max))
 	case h.FirstOffset < f.least:
 		return f.bad(fmt.Errorf("it lies behind offset %d", f.least-1))
+	case f.leavesLarge && lengthEnd+int64(h.Length) > keptBytes:
+		return record.ErrLargeBatch
 	}
 	if err := f.readStored(lengthEnd + int64(h.Length)); err == io.EOF {
 		if at, ok := batchInside(f.stored, h.FirstOffset); ok {
@@ -199,12 +210,16 @@ func (f *kafkaLog) readBatch() error {
 	} else if err != nil {
 		return readError(f.here(), err)
 	}
-	if err := f.open(f.stored); errors.As(err, new(unreadable)) {
+	err = f.open(f.stored)
+	cause, isUnreadable := errors.AsType[unreadable](err)
+	switch {
+	case isUnreadable && f.leavesLarge && errors.Is(cause.error, errTooLarge):
+		f.inflater.out = nil
+		return record.ErrLargeBatch
+	case isUnreadable, err == nil:
 		return err
-	} else if err != nil {
-		return f.bad(err)
 	}
-	return nil
+	return f.bad(err)
 }
 
 // readStored sets f.stored to so many bytes of the input, or to fewer with io.EOF. It makes no copy of a large batch that lies in memory.
@@ -346,7 +361,7 @@ func (f *kafkaLog) nextRecord(rec *Record) (offset int64, isOne bool, err error)
 	r.take(1) // attributes, of which there are none
 	time, delta, key, value := r.varint(), r.varint(), r.bytes(), r.bytes()
 	headers := r.varint()
-	if headers > f.inflater.max/propertyBytes {
+	if headers > f.maxHeaders {
 		return 0, false, fmt.Errorf("a record has %d headers, more than are allowed", headers)
 	}
 	earlier := f.properties

@@ -15,6 +15,10 @@ var ErrBadInput = exit.New(exit.Corrupt, "bad input",
 var ErrBadRecord = exit.New(exit.Corrupt, "bad record",
 	"the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue")
 
+// ErrLargeBatch is no failure. A reader that only makes drafts returns it before a large batch of Kafka, which the decoder of the import
+// must read.
+var ErrLargeBatch = errors.New("the batch is too large for drafts")
+
 // Error is ErrBadInput with the place, as in "line 3" or "offset 17".
 type Error struct {
 	Place    string
