@@ -35,9 +35,17 @@ const (
 	idOfWiderRow
 	idOfEnvelope
 	idOfWiderEnvelope
+	idOfProtobuf // has two messages
+	idOfJSON
 )
 
 func draftSchemas(id int) (schema.Text, error) {
+	switch id {
+	case idOfProtobuf:
+		return schema.Text{Type: "PROTOBUF", Text: `syntax = "proto3"; message Row { int64 id = 1; } message Other { int64 number = 1; string note = 2; }`}, nil
+	case idOfJSON:
+		return schema.Text{Type: "JSON", Text: `{"type":"object","properties":{"id":{"type":"integer"}}}`}, nil
+	}
 	const row = `{"type":"record","name":"Value","fields":[{"name":"id","type":"long"},{"name":"note","type":"string"}%s]}`
 	const envelope = `{"type":"record","name":"Envelope","fields":[{"name":"before","type":"null"},{"name":"after","type":["null",%s]},
 		{"name":"source","type":{"type":"record","name":"Source","fields":[{"name":"connector","type":"string"},{"name":"snapshot","type":"string"},
@@ -137,7 +145,11 @@ func (g *changeMaker) avroValue(n int, row []any, isWide bool, op, table, snapsh
 		row, wider = row[:2], 0
 	}
 	if !g.hasEvents {
-		return inAvro(idOfRow+wider, row...)
+		return [][]byte{
+			inAvro(idOfRow+wider, row...),
+			append(inAvro(idOfProtobuf, 1, int(wider)), 1<<3, byte(n%100)),
+			fmt.Appendf(inAvro(idOfJSON), g.either(`{"id":%d}`, `"%d"`, `[%d]`, `{%d`), n),
+		}[g.IntN(3)]
 	}
 	place := []any{1, 1 + n/2, 0}
 	if g.connector == "mysql" {
@@ -162,6 +174,7 @@ func (g *changeMaker) settings() format.Settings {
 		"", "", "", "", `{"shape":"object","parts":[{"name":"id","literal":true}]}`, `{"shape":"bare","parts":[{"name":"id"}],"inferred":true}`,
 		`{"shape":"object","parts":[{"name":"id","literal":true}],"of_rows":true}`,
 	}[g.IntN(7)]
+	s.Partial = g.IntN(4) == 0
 	if g.hasEvents {
 		s.Value, s.Key = format.Debezium, []string{"", "id"}[g.IntN(2)]
 	}
@@ -218,6 +231,16 @@ func (c *cluster) readAll(m *merger, from Address, s format.Settings, isAvro boo
 	return append(lines, reader.KeySpelling())
 }
 
+// produceInTransactions writes records in large batches, and aborts some of them.
+func (c *cluster) produceInTransactions(records []*kgo.Record, random *rand.Rand) {
+	producer := c.connect(kgo.TransactionalID(records[0].Topic))
+	for some := range slices.Chunk(records, 150) {
+		c.must(producer.BeginTransaction())
+		c.must(producer.ProduceSync(c.Context(), some...).FirstErr())
+		c.must(producer.EndTransaction(c.Context(), random.IntN(3) > 0))
+	}
+}
+
 // The decoder sees the records of several partitions in the order of their loads, so only one partition has an oracle.
 func TestDraftsEqualRecordsThatAreDecodedInTurn(t *testing.T) {
 	const count = 1500
@@ -233,7 +256,12 @@ func TestDraftsEqualRecordsThatAreDecodedInTurn(t *testing.T) {
 		for n := range records {
 			records[n] = g.record(from.Topic, n)
 		}
-		c.must(producer.ProduceSync(c.Context(), records...).FirstErr())
+		if seed%5 == 0 {
+			c.produceInTransactions(records, g.Rand)
+			c.consume(from) // a broker writes the last marker later
+		} else {
+			c.must(producer.ProduceSync(c.Context(), records...).FirstErr())
+		}
 
 		s, bounds := g.settings(), MergeSettings{BufferBytes: 40_000 << g.IntN(4)}
 		drafting := &merger{MergeSettings: bounds}
