@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -42,6 +43,8 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 		}
 	}
 	count := int32(0)
+	var refusal error // of the earliest row, so that it does not depend on the order of the topic's digests
+	var refusedRow uint64
 	err = join.Each(ctx, func(held, listed *reconcile.State) error {
 		if !fold.HasValue(&held.Message) {
 			return nil
@@ -52,9 +55,10 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 		}
 		isDeleted, err := rec.Truncates(held.Key)
 		switch {
-		case err != nil:
-			return &appender.RefusedKeyError{Err: err}
-		case !isDeleted:
+		case err != nil && (refusal == nil || held.Winner < refusedRow):
+			refusal, refusedRow = &appender.RefusedKeyError{Err: err}, held.Winner
+			return nil
+		case err != nil, !isDeleted:
 			return nil
 		case count == math.MaxInt32:
 			return &appender.RefusedKeyError{Err: errors.New("it deletes more keys than one entry can hold")}
@@ -62,7 +66,7 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 		count++
 		return join.Emit(reconcile.Place{Number: held.Winner}, segments.Message{Key: held.Key})
 	})
-	if err != nil {
+	if err := cmp.Or(err, refusal); err != nil {
 		return err
 	}
 	if count > 0 {
