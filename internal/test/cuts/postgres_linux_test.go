@@ -1,6 +1,7 @@
 package cuts_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,10 +14,12 @@ import (
 
 func TestTheResultOfPostgresDoesNotDependOnTheCuts(t *testing.T) {
 	t.Parallel()
-	server := peers.StartPostgresRelease(t, peers.NewestPostgres, "max_replication_slots=100")
+	count := cmp.Or(*seeds, tier.Depth(t, 2, 30))
+	const slotsPerSeed, temporarySlots = 3, 10
+	server := peers.StartPostgresRelease(t, peers.NewestPostgres, fmt.Sprint("max_replication_slots=", slotsPerSeed*count+temporarySlots))
 	for method, options := range map[string]string{"replication": "publication: lake", "select": "method: select"} {
 		t.Run(method, func(t *testing.T) {
-			checkSeeds(t, tier.Depth(t, 2, 30), func(r *rand.Rand) input { return statements(r, server, options) })
+			checkSeeds(t, count, func(r *rand.Rand) input { return statements(r, server, options) })
 		})
 	}
 }
