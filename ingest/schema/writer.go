@@ -163,10 +163,11 @@ func (w *writer) decimal(unscaled []byte, scale int) {
 	w.out = appendDecimal(w.out, unscaled, scale)
 }
 
-// appendDecimal is jsonvalue.AppendDecimal, without a big.Int for a number of up to 56 bits.
+// appendDecimal is jsonvalue.AppendDecimal, without a big.Int for a number of 64 bits.
 func appendDecimal(dst, unscaled []byte, scale int) []byte {
 	const zeros = "0000000000000000000"
-	if len(unscaled) == 0 || len(unscaled) > 7 || scale < 0 || scale >= len(zeros) {
+	const least = "\x80\x00\x00\x00\x00\x00\x00\x00" // which cannot be negated
+	if len(unscaled) == 0 || len(unscaled) > 8 || string(unscaled) == least || scale < 0 || scale >= len(zeros) {
 		return jsonvalue.AppendDecimal(dst, jsonvalue.Unscaled(unscaled), scale)
 	}
 	n := int64(int8(unscaled[0]))
