@@ -53,12 +53,15 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 			d.noteDeleted(held.Key, false) // rec.Truncates does not know that it is spared
 			return nil
 		}
+		if refusal != nil && held.Winner >= refusedRow {
+			return nil
+		}
 		isDeleted, err := rec.Truncates(held.Key)
 		switch {
-		case err != nil && (refusal == nil || held.Winner < refusedRow):
+		case err != nil:
 			refusal, refusedRow = &appender.RefusedKeyError{Err: err}, held.Winner
 			return nil
-		case err != nil, !isDeleted:
+		case !isDeleted:
 			return nil
 		case count == math.MaxInt32:
 			return &appender.RefusedKeyError{Err: errors.New("it deletes more keys than one entry can hold")}
