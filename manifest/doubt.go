@@ -19,6 +19,9 @@ type Doubt struct {
 	// because erasures do not reach it.
 	Reason string `json:"reason"`
 
+	// Subject names for programs what the doubt is about, if its kind needs that. For DoubtRemovedSetting it lists the settings, with spaces.
+	Subject string `json:"subject,omitempty"`
+
 	// The commit fills these in: the time of the first case, and the version of the latest one.
 	Since   time.Time `json:"since,omitzero"`
 	Version Version   `json:"version,string,omitzero"`
@@ -52,7 +55,7 @@ func (m *Manifest) raise(raised []Doubt) {
 		i := slices.IndexFunc(m.Doubts, func(known Doubt) bool { return known.Kind == d.Kind })
 		if i < 0 {
 			i = len(m.Doubts)
-			m.Doubts = append(m.Doubts, Doubt{Kind: d.Kind, Reason: d.Reason, Since: m.Time, Resending: Resending{HasMarks: d.Resending.HasMarks}})
+			m.Doubts = append(m.Doubts, Doubt{Kind: d.Kind, Reason: d.Reason, Subject: d.Subject, Since: m.Time, Resending: Resending{HasMarks: d.Resending.HasMarks}})
 		}
 		if known := m.Doubts[i].Reason; d.Kind.rule().scope == ofQueries && len(known) < maxJoinedReason && !strings.Contains(known, d.Reason) {
 			m.Doubts[i].Reason = known + "; " + d.Reason

@@ -5,6 +5,8 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -61,6 +63,24 @@ type Split struct {
 
 // ErrSplitChanged says that a split cannot be imported as it was planned. An ordinary import can go on from there.
 var ErrSplitChanged = errors.New("the source does not fit a plan")
+
+// BadInPiece says that a later piece of a file has a record that cannot be added. Its place counts the lines of the piece.
+type BadInPiece struct {
+	File  string `json:"file"`
+	Place string `json:"place"`
+	Fault string `json:"fault"`
+}
+
+// InWholeFile returns the message for a piece that so many more lines precede.
+func (b *BadInPiece) InWholeFile(shift int64) string {
+	return b.File + ": " + record.PlaceAfter(b.Place, shift) + ": " + b.Fault
+}
+
+// Error counts the lines of the piece. Its caller names the piece.
+func (b *BadInPiece) Error() string { return b.Place + ": " + b.Fault }
+
+// Unwrap leaves the decision to the ordinary import, because the rows before the piece may explain the record.
+func (b *BadInPiece) Unwrap() error { return appender.ErrNeedsEarlier }
 
 // SplitBytes bounds the size of a split, and so the work that a killed task loses.
 const SplitBytes = 256 << 20

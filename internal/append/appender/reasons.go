@@ -16,12 +16,15 @@ func RejectReason(input string, err error) string {
 	if bad, ok := errors.AsType[*record.Error](err); ok {
 		place = bad.Place
 	}
-	reason := placeIn(input, place) + " was rejected, so its change is missing"
+	reason := RejectedAt(placeIn(input, place))
 	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
 		reason += fmt.Sprintf(". The reject lacks its value, because %v", memory)
 	}
 	return reason
 }
+
+// RejectedAt is RejectReason for a place that includes the name of its input.
+func RejectedAt(place string) string { return place + " was rejected, so its change is missing" }
 
 // UnsureReason is the reason of manifest.DoubtInput for a record that is Unsure.
 func UnsureReason(input string, unit record.Unit, rec *Record) string {

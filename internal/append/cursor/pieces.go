@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
@@ -107,26 +105,4 @@ func JoinPieces(counted, next manifest.Source, headLines int64) (manifest.Source
 	}
 	counted.Lines, counted.Origin = next.Lines+shift, joined.text()
 	return counted, true
-}
-
-// NameOfLines returns the name of a later piece of a text file, for messages that count its lines.
-func NameOfLines(file string, fromByte, headLines int64) string {
-	return fmt.Sprintf("%s from byte %d on, which counts as line %d", file, fromByte, headLines+1)
-}
-
-// NameOfGroups is NameOfLines for a piece of a Parquet file.
-func NameOfGroups(file string, fromGroup int64) string {
-	return fmt.Sprintf("%s from row group %d on", file, fromGroup)
-}
-
-// placeInPiece matches the end of these names, and the place that follows.
-var placeInPiece = regexp.MustCompile(` from (?:byte \d+ on, which counts as line \d+|row group \d+ on): (line|row) (\d+)`)
-
-// InWholeFile returns a message about a place in a piece as one about its file. shift is the difference between their lines.
-func InWholeFile(message string, shift int64) string {
-	return placeInPiece.ReplaceAllStringFunc(message, func(place string) string {
-		parts := placeInPiece.FindStringSubmatch(place)
-		number, _ := strconv.ParseInt(parts[2], 10, 64) // it was printed from one
-		return fmt.Sprintf(": %s %d", parts[1], number+shift)
-	})
 }

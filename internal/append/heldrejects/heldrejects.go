@@ -4,13 +4,12 @@ package heldrejects
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"path"
-	"strconv"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -42,6 +41,8 @@ type Writer struct {
 	Plan  manifest.JobID
 	Names []string // of the checkpoints so far
 
+	FirstPlace string // of the first reject, with the name of its file
+
 	next  list
 	bytes int64
 }
@@ -52,6 +53,9 @@ func (w *Writer) Add(ctx context.Context, messages []segments.Message) error {
 		r := reject{m.Key, m.OrderingKey, m.Value, m.PublishTime, m.EventTime, m.EventNanos, nil}
 		for _, p := range m.Properties {
 			r.Properties = append(r.Properties, [2][]byte{[]byte(p.Key), p.Value})
+			if p.Key == appender.RejectPlace && w.FirstPlace == "" {
+				w.FirstPlace = string(p.Value)
+			}
 		}
 		w.next.Rejects = append(w.next.Rejects, r)
 		w.bytes += m.Bytes()
@@ -88,23 +92,13 @@ func Load(ctx context.Context, t *manifest.Topic, plan manifest.JobID, name stri
 		for _, pair := range r.Properties {
 			p := segments.Property{Key: string(pair[0]), Value: pair[1]}
 			if p.Key == appender.RejectPlace {
-				p.Value = []byte(shifted(string(p.Value), shift))
+				p.Value = []byte(record.PlaceAfter(string(p.Value), shift))
 			}
 			m.Properties = append(m.Properties, p)
 		}
 		messages = append(messages, m)
 	}
 	return messages, nil
-}
-
-// shifted adds to the number with which a place ends, as in "orders.csv: line 3".
-func shifted(place string, shift int64) string {
-	unit := strings.TrimRight(place, "0123456789")
-	number, err := strconv.ParseInt(place[len(unit):], 10, 64)
-	if err != nil || shift == 0 {
-		return place
-	}
-	return fmt.Sprint(unit, number+shift)
 }
 
 // Held is the rejects in one checkpoint.

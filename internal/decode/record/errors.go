@@ -3,6 +3,8 @@ package record
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 )
@@ -73,6 +75,17 @@ func PlaceOf(u Unit, rec *Record) string {
 		return fmt.Sprintf("entry %s", rec.ID.V)
 	}
 	return fmt.Sprintf("%s %d", u, Number(u, rec.Line))
+}
+
+// PlaceAfter returns where a place of PlaceOf lies if so many more records come before it. Other places stay as they are.
+// The form of a place is fixed, because rejects store it.
+func PlaceAfter(place string, records int64) string {
+	unit := strings.TrimRight(place, "0123456789")
+	number, err := strconv.ParseInt(place[len(unit):], 10, 64)
+	if err != nil {
+		return place
+	}
+	return fmt.Sprint(unit, number+records)
 }
 
 // Bad is the error for an input that is refused at a record.

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/append/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -127,9 +128,13 @@ func (j *joiner) countFromStart(next *part) {
 		return
 	}
 	shift := counted.Lines - next.HeadLines
-	next.Cut = cursor.InWholeFile(next.Cut, shift)
-	for i := range next.Doubts {
-		next.Doubts[i].Reason = cursor.InWholeFile(next.Doubts[i].Reason, shift)
+	if next.Bad != nil {
+		next.Cut = next.Bad.InWholeFile(shift)
+	}
+	for i, d := range next.Doubts {
+		if d.Kind == manifest.DoubtRejects && next.FirstReject != "" {
+			next.Doubts[i].Reason = appender.RejectedAt(record.PlaceAfter(next.FirstReject, shift))
+		}
 	}
 	for i := range next.HeldRejects {
 		next.HeldRejects[i].Shift = shift

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -22,6 +23,10 @@ type part struct {
 	BeginsInput bool   `json:"begins_input,omitempty"` // see source.Split
 	Continues   string `json:"continues,omitempty"`
 	HeadLines   int64  `json:"head_lines,omitempty"`
+
+	// The places in a later piece of a file. Only the joiner knows which lines of the file they are.
+	Bad         *source.BadInPiece `json:"bad,omitempty"` // the cause of Cut
+	FirstReject string             `json:"first_reject,omitempty"`
 
 	Segments   []manifest.Segment      `json:"segments,omitempty"`
 	Ledgers    []segments.Ledger       `json:"ledgers,omitempty"`

@@ -111,7 +111,9 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 	p, err := a.run(ctx, i)
 	isCut := errors.Is(err, appender.ErrNeedsEarlier) || errors.Is(err, source.ErrSplitChanged)
 	if isCut {
-		p, err = part{Cut: err.Error(), Continues: a.in.Continues, HeadLines: a.in.HeadLines}, nil
+		p = part{Cut: err.Error(), Continues: a.in.Continues, HeadLines: a.in.HeadLines}
+		p.Bad, _ = errors.AsType[*source.BadInPiece](err)
+		err = nil
 	}
 	if err == nil {
 		err = w.refresh(ctx) // nothing would delete the objects of a void plan soon
@@ -173,6 +175,7 @@ func (a *attempt) run(ctx context.Context, i int) (part, error) {
 	if err := rejects.Flush(ctx); err != nil {
 		return part{}, err
 	}
+	p.FirstReject = rejects.FirstPlace
 	for _, name := range rejects.Names {
 		p.HeldRejects = append(p.HeldRejects, heldRejects{Name: name})
 	}

@@ -41,7 +41,7 @@ func explainAll(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
 		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
-			doubts[i].Remedy = rowsAfterGap(m, d.Reason) + doubts[i].Remedy + synced.Fill(", or for all topics `compact acknowledge --all log_gap`", "")
+			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy + synced.Fill(", or for all topics `compact acknowledge --all log_gap`", "")
 		}
 	}
 	return doubts
@@ -57,15 +57,15 @@ func FoldOf(s manifest.Settings) string {
 }
 
 // rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
-func rowsAfterGap(m *manifest.Manifest, reason string) string {
+func rowsAfterGap(m *manifest.Manifest) string {
+	filter := noteOf(m, names.IsRowFilterNote)
 	switch {
 	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
 		return ""
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
-	case strings.Contains(reason, "publication"):
-		state := cmp.Or(noteOf(m, names.IsRowFilterNote), "the topic now has the rows that Postgres publishes")
-		return state + ". If it should have more rows, correct the publication, and sync again. Apart from that, "
+	case filter != "":
+		return filter + ". If it should have more rows, correct the publication, and sync again. Apart from that, "
 	}
 	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
 }

@@ -76,16 +76,21 @@ func (t *task) removedSettings(m *manifest.Manifest) settingSet {
 	})
 }
 
-// hasLeft begins the part of a doubt's reason that is about a setting. Later cycles find the setting by it.
-func hasLeft(name string) string { return "`" + name + "` has left the sync file" }
-
 // doubtedSettings returns the removed settings that some doubts are about.
 func doubtedSettings(doubts ...manifest.Doubt) settingSet {
 	return settingsWhere(func(name, _ string) bool {
-		return slices.ContainsFunc(doubts, func(d manifest.Doubt) bool {
-			return d.Kind == manifest.DoubtRemovedSetting && strings.Contains(d.Reason, hasLeft(name))
-		})
+		return slices.ContainsFunc(doubts, func(d manifest.Doubt) bool { return isAboutSetting(d, name) })
 	})
+}
+
+func isAboutSetting(d manifest.Doubt, name string) bool {
+	switch {
+	case d.Kind != manifest.DoubtRemovedSetting:
+		return false
+	case d.Subject == "": // release 0.5.0 has stored the names only in this form
+		return strings.Contains(d.Reason, "`"+name+"` has left the sync file")
+	}
+	return slices.Contains(strings.Fields(d.Subject), name)
 }
 
 // HasLostFold reports whether the fold or the order of the topic of a result has left its sync file, so that it may be a mistake.
@@ -96,13 +101,14 @@ func HasLostFold(r Result) bool {
 
 // doubt returns the doubt about a set of removed settings.
 func (set settingSet) doubt() manifest.Doubt {
-	var reasons []string
+	var names, reasons []string
 	for i, assignment := range rowSettings {
 		if name, byDefault, _ := strings.Cut(assignment, "="); set&(1<<i) != 0 {
-			reasons = append(reasons, fmt.Sprintf("%s, but the topic keeps its value until you set `%s: %s`", hasLeft(name), name, byDefault))
+			names = append(names, name)
+			reasons = append(reasons, fmt.Sprintf("`%s` has left the sync file, but the topic keeps its value until you set `%[1]s: %s`", name, byDefault))
 		}
 	}
-	return manifest.Doubt{Kind: manifest.DoubtRemovedSetting, Reason: strings.Join(reasons, "; ")}
+	return manifest.Doubt{Kind: manifest.DoubtRemovedSetting, Reason: strings.Join(reasons, "; "), Subject: strings.Join(names, " ")}
 }
 
 // noteSettings raises or settles the doubt about removed settings, and gives the mark those of the file.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json/jsontext"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -297,9 +298,9 @@ func (f *File) readName() string {
 	case p == nil || p.IsFirst:
 		return file
 	case p.IsOfGroups:
-		return cursor.NameOfGroups(file, p.From)
+		return fmt.Sprintf("%s from row group %d on", file, p.From)
 	}
-	return cursor.NameOfLines(file, p.From, p.HeadLines)
+	return fmt.Sprintf("%s from byte %d on, which counts as line %d", file, p.From, p.HeadLines+1)
 }
 
 func concatenated(first, second *io.SectionReader) *io.SectionReader {

@@ -48,14 +48,14 @@ func (Driver) ImportSplit(ctx context.Context, to *source.Import, split source.S
 	err = done(err)
 	if what.Piece != nil {
 		name := e.listing.Files[0].readName()
+		bad, isAtPlace := errors.AsType[*records.Error](err)
 		switch {
 		case t.Result.Waits || errors.Is(err, cursor.ErrEndsInRecord):
 			return nil, needsWholeFile(name + " ends with a row that is not complete, or was divided within quotes")
-		case errors.Is(err, ingest.ErrBadInput): // the rows before the piece may explain it, so the ordinary import decides
-			if inFile, ok := errors.AsType[*records.InFile](err); ok {
-				err = inFile.Err // the name of the piece says more
-			}
-			return nil, needsWholeFile(fmt.Sprintf("%s: %v", name, err))
+		case isAtPlace:
+			return nil, fmt.Errorf("%s: %w", name, &source.BadInPiece{File: e.listing.Files[0].Name, Place: bad.Place, Fault: bad.Err.Error()})
+		case errors.Is(err, ingest.ErrBadInput):
+			return nil, needsWholeFile(err.Error())
 		case err == nil && t.hasJudgedRows.Load():
 			return nil, needsWholeFile(name + " has rows that only the whole file can tell from mistakes")
 		}

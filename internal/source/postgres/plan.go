@@ -207,7 +207,8 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	hasOtherPlace := was.Membership != table.Membership && !table.isRemembered
 	if hasOtherPlace && !w.isNewSlot && next.System == w.system {
-		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
+		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while. " +
+			"The topic gets the rows that Postgres publishes now; if it should have more, correct the publication"
 	}
 	p.noteKey(&s, was, &table)
 	next.Table = table.PostgresTable

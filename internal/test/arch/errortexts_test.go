@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// readsErrorTexts lists the functions that may look into the text of an error, each with the reason. None knows a wording of this module.
+// readsErrorTexts lists the functions that may look into the text of an error, each with the reason. None knows a wording of today's code.
 var readsErrorTexts = map[string]string{
 	"ingest/schema.parse":                            "protocompile has no error type for it",
 	"ingest/format.explained":                        "encoding/json does not export the error",
@@ -24,6 +24,9 @@ var readsErrorTexts = map[string]string{
 	"cmd/internal/program.AddOnce":                   "prints equal messages once",
 	"ingest/format.Spell":                            "tells whether masking has changed the message",
 	"internal/store/commandline.withCommandsOf":      "spells the commands that an error wraps",
+	"manifest.raise":                                 "stores equal reasons once",
+	"manifest.Delete":                                "the reason of garbage is a constant, and no text for people",
+	"internal/ops/pipeline.isAboutSetting":           "reads what release 0.5.0 has stored, which no rewording changes",
 }
 
 // So every message can be reworded without changing what a program does.
@@ -63,11 +66,15 @@ func TestNoDecisionDependsOnTheTextOfAnError(t *testing.T) {
 }
 
 // examinedTexts returns the places where a function compares, searches or cuts the result of a method Error, also through a variable.
+// A field called Reason or Cut counts too, because it stores such a text.
 func examinedTexts(function *ast.FuncDecl) (uses []ast.Node) {
 	variables := make(map[string]bool)
 	isText := func(e ast.Expr) bool {
 		if name, isName := e.(*ast.Ident); isName {
 			return variables[name.Name]
+		}
+		if field, isField := e.(*ast.SelectorExpr); isField {
+			return field.Sel.Name == "Reason" || field.Sel.Name == "Cut"
 		}
 		call, isCall := e.(*ast.CallExpr)
 		if !isCall || len(call.Args) > 0 {
@@ -86,7 +93,9 @@ func examinedTexts(function *ast.FuncDecl) (uses []ast.Node) {
 				}
 			}
 		case *ast.BinaryExpr:
-			if n.Op == token.EQL || n.Op == token.NEQ {
+			literal, isLiteral := n.Y.(*ast.BasicLit)
+			asksIfEmpty := isLiteral && literal.Value == `""`
+			if (n.Op == token.EQL || n.Op == token.NEQ) && !asksIfEmpty {
 				operands = []ast.Expr{n.X, n.Y}
 			}
 		case *ast.SwitchStmt:
@@ -123,6 +132,8 @@ func TestEachWayToExamineAnErrorIsFound(t *testing.T) {
 			_ = strings.Contains(text, "a")
 			_ = err.Error() == "b"
 			_ = pattern.MatchString(err.Error())
+			_ = strings.HasPrefix(doubt.Reason, "c")
+			_ = doubt.Reason != ""
 			switch cause { case ErrGone.Error(): }
 			log.Warn("failed: " + err.Error())
 		}`
@@ -130,7 +141,7 @@ func TestEachWayToExamineAnErrorIsFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if uses := examinedTexts(file.Decls[0].(*ast.FuncDecl)); len(uses) != 4 {
-		t.Errorf("%d uses are found, want 4", len(uses))
+	if uses := examinedTexts(file.Decls[0].(*ast.FuncDecl)); len(uses) != 5 {
+		t.Errorf("%d uses are found, want 5", len(uses))
 	}
 }

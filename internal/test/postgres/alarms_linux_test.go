@@ -38,10 +38,10 @@ func TestARenamedTableRaisesTheAlarms(t *testing.T) {
 func TestTheRemedyNamesARowFilter(t *testing.T) {
 	t.Parallel()
 	d := beginWithHistory(t, peers.StartPostgres(t))
-	for _, step := range []struct{ filter, want string }{{"where (id > 1)", "lacks the rows that the row filter"}, {"", "has the rows that Postgres publishes"}} {
+	for _, step := range []struct{ filter, want string }{{"where (id > 1)", "lacks the rows that the row filter"}, {"", "gets the rows that Postgres publishes"}} {
 		d.sql("alter publication lake set table t " + step.filter)
 		doubts := d.resultOf("t", d.Sync("")).Doubts
-		if len(doubts) != 1 || !strings.Contains(doubts[0].Remedy, step.want) {
+		if len(doubts) != 1 || !strings.Contains(doubts[0].Reason+doubts[0].Remedy, step.want) {
 			t.Errorf("with the filter %q, the doubts are %+v; want %q", step.filter, doubts, step.want)
 		}
 	}
