@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -116,7 +116,7 @@ func (r *run) sortKeys(to *spill.Sorter, messages iter.Seq2[segments.Message, er
 			return err
 		}
 		number++
-		values, isGenerated := postgres.DigestInKey(m.Key)
+		values, isGenerated := database.DigestInKey(m.Key)
 		if !isGenerated {
 			continue
 		}
@@ -153,7 +153,7 @@ func (q *twinQueue) add(k keyState) error {
 	if !k.hasValue || (k.isWanted() && k.messages > 1) {
 		return nil
 	}
-	if values, _ := postgres.DigestInKey(k.key); values != q.values {
+	if values, _ := database.DigestInKey(k.key); values != q.values {
 		q.values, q.keys = values, q.keys[:0]
 	}
 	if len(q.keys) == 0 || q.keys[0].isWanted() == k.isWanted() {

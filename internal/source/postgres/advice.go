@@ -65,11 +65,3 @@ func (f *feed) publishing(ctx context.Context, role string) (statements []string
 	}
 	return append(statements, create+";"), err
 }
-
-// classify makes a source.UsageError of an error that only a change of the database or of the options can end.
-func classify(err error) error {
-	if errors.Is(err, server.ErrSetup) {
-		return source.Usagef("%w", err)
-	}
-	return err
-}

@@ -1,11 +1,8 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
-	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -42,34 +40,10 @@ type pageRange struct {
 // pageBits is how far the page is shifted in the id of a row.
 const pageBits = 16
 
-// checkEmpty returns an error unless the topic of an import has nothing of the table.
-func (t *table) checkEmpty(to *source.Import) error {
-	if !to.Latest.Last.IsNone() || len(to.Latest.Points) > 0 {
-		return source.Usagef("the topic has begun to read %s, and only a first snapshot can be a backfill", t.definition.Name).
-			WithHint("let `compact sync` go on, or delete the topic")
-	}
-	return nil
-}
-
-// Divide implements source.Splitter. It stores the cursor with which the backfill begins. The feed must have been read.
-func (t *table) Divide(ctx context.Context, to *source.Import, tasks int) (source.Division, error) {
-	if err := t.checkEmpty(to); err != nil {
-		return source.Division{}, err
-	}
-	_, drop, err := t.beginImport(ctx, to)
-	if err := cmp.Or(err, t.feed.snapshotErr); err != nil {
-		return source.Division{}, err
-	}
-	if !t.feed.canCopy() {
-		return source.Division{}, errors.New("the time was too short to read the changes of the slot")
-	}
-	return t.divide(ctx, to, t.feed.window.plan(state{}, t.current).next, drop, tasks)
-}
-
-// divide is Divide for the cursor of an empty topic.
-func (t *table) divide(ctx context.Context, to *source.Import, cursor manifest.Postgres, drop []string, tasks int) (d source.Division, _ error) {
+// planSplits is Divide for the cursor of an empty topic.
+func (t *synced) planSplits(ctx context.Context, to *source.Import, cursor manifest.Postgres, drop []string, tasks int) (d source.Division, _ error) {
 	cursor.Turn, cursor.Dropped = t.loaded.turn()+1, t.numbersOf(drop)
-	cursor.EventTime = segments.MillisOf(t.feed.snapshot.Time)
+	cursor.EventTime = segments.MillisOf(t.session.snapshot.Time)
 	if _, err := to.Topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Postgres: &cursor}}); err != nil {
 		return d, err
 	}
@@ -96,8 +70,8 @@ func (t *table) divide(ctx context.Context, to *source.Import, cursor manifest.P
 const taskConnections = 2
 
 // freeConnections returns how many more connections the server, the database and the role allow now.
-func (t *table) freeConnections(ctx context.Context) (int, error) {
-	rows, err := server.Select[struct{ Free int }](ctx, t.feed.conn, `
+func (t *synced) freeConnections(ctx context.Context) (int, error) {
+	rows, err := server.Select[struct{ Free int }](ctx, t.session.conn, `
 		with others as (select datname, usename from pg_stat_activity where datname is not null and pid <> pg_backend_pid())
 		select least(
 			current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
@@ -120,12 +94,12 @@ type partSize struct {
 	Rows      int64 // as the statistics have them; 0: unknown
 }
 
-func (t *table) partSizes(ctx context.Context) ([]partSize, error) {
+func (t *synced) partSizes(ctx context.Context) ([]partSize, error) {
 	var oids []uint32
 	for _, part := range t.definition.Parts {
 		oids = append(oids, part.OID)
 	}
-	sizes, err := server.Select[partSize](ctx, t.feed.conn, `
+	sizes, err := server.Select[partSize](ctx, t.session.conn, `
 		select coalesce(pg_relation_size(part), 0) / bytes as pages, bytes as pageBytes,
 			coalesce((select greatest(reltuples, 0)::int8 from pg_class where oid = part), 0) as rows
 		from unnest($1::oid[]) with ordinality parts (part, place), cast(current_setting('block_size') as int8) bytes order by place`, server.Array(oids))
@@ -173,26 +147,22 @@ func dividePages(parts []partSize, tasks int) (list []source.Split, _ error) {
 	return list, err
 }
 
-// ImportSplit implements source.Splitter. It needs no Read of the feed.
-func (t *table) ImportSplit(ctx context.Context, to *source.Import, s source.Split) (jsontext.Value, error) {
-	return nil, t.copySplit(ctx, to, s)
-}
-
 // copySplit copies the pages of a split.
-func (t *table) copySplit(ctx context.Context, to *source.Import, s source.Split) error {
-	if err := t.checkEmpty(to); err != nil {
+func (t *synced) copySplit(ctx context.Context, to *source.Import, s source.Split) error {
+	if err := database.CheckEmpty(to, t.definition.Name); err != nil {
 		return err
 	}
-	r := &splitImporter{importer: importer{table: t, to: to, isSplit: true, scans: t.feed.scansOf(t.definition)}}
-	defer r.scans.release()
+	r := &splitImporter{baseImporter: t.newBaseImporter(to, nil, nil)}
+	r.IsSplit = true
+	defer r.Close()
 	if err := json.Unmarshal(s.What, &r.ranges); err != nil {
 		return err
 	}
 	planned := to.Latest.Postgres
-	if planned.System != t.feed.identity.System || !hasSameRows(&planned.Table, &t.current.PostgresTable) {
+	if planned.System != t.session.identity.System || !hasSameRows(&planned.Table, &t.current.PostgresTable) {
 		return fmt.Errorf("%w: %s was altered", source.ErrSplitChanged, t.definition.Name)
 	}
-	if err := t.feed.conn.CheckReached(ctx, planned.Position); err != nil {
+	if err := t.session.conn.CheckReached(ctx, planned.Position); err != nil {
 		return classify(err)
 	}
 	settings, err := to.LogSettings(ctx, to.Format)
@@ -213,13 +183,15 @@ func hasSameRows(a, b *manifest.PostgresTable) bool {
 
 // splitImporter is the importer of a split. It adds no changes, and opens no transaction.
 type splitImporter struct {
-	importer
+	*baseImporter
 	ranges []pageRange
 }
 
-func (r *splitImporter) Load(_ context.Context, a *appender.Appender) error {
-	r.run, r.start = a, a.Version()
-	r.cursor = *r.start.Postgres.Clone()
+func (r *splitImporter) Load(ctx context.Context, a *appender.Appender) error {
+	if err := r.Begin(ctx, a); err != nil {
+		return err
+	}
+	r.cursor = *r.Start.Postgres.Clone()
 	r.cursor.Copy.HasLaterRows = true
 	r.layout = r.storedLayout()
 	return nil
@@ -229,11 +201,11 @@ func (r *splitImporter) Load(_ context.Context, a *appender.Appender) error {
 func (r *splitImporter) Next(ctx context.Context, _ *format.Record) error {
 	for _, pages := range r.ranges {
 		err := r.copyRange(ctx, pages)
-		if stop := r.to.Env.Stop; err == errPaused && stop != nil && stop() {
+		if err == database.ErrPaused && r.IsTimeOver() {
 			return io.EOF
 		}
-		if err == errPaused {
-			return fmt.Errorf("%w: %s was rewritten or altered", source.ErrSplitChanged, r.definition.Name)
+		if err == database.ErrPaused {
+			return fmt.Errorf("%w: %s was rewritten or altered", source.ErrSplitChanged, r.table.Name)
 		}
 		if err != nil {
 			return err
@@ -243,16 +215,16 @@ func (r *splitImporter) Next(ctx context.Context, _ *format.Record) error {
 }
 
 func (r *splitImporter) copyRange(ctx context.Context, pages pageRange) error {
-	at := slices.IndexFunc(r.definition.Parts, func(p catalog.Part) bool { return p.ID == pages.Part })
+	at := slices.IndexFunc(r.table.Parts, func(p catalog.Part) bool { return p.ID == pages.Part })
 	if at < 0 { // it has another file now
-		return errPaused
+		return database.ErrPaused
 	}
-	part, all := r.definition.Parts[at], r.cursor.Table.Parts
+	part, all := r.table.Parts[at], r.cursor.Table.Parts
 	if pages.End > 0 {
 		part.Filter = fmt.Sprintf("(%s) and ctid < '(%d,0)'", part.Filter, pages.End)
 	}
 	left := all[slices.Index(all, pages.Part):]
-	if err := r.newPartCopy(part.OID, left, pages.From<<pageBits).copy(ctx, part, nil); err != nil {
+	if err := r.copyFrom(ctx, part, left, pages.From<<pageBits); err != nil {
 		return err
 	}
 	job := &r.cursor.Copy
@@ -263,13 +235,12 @@ func (r *splitImporter) copyRange(ctx context.Context, pages pageRange) error {
 	return nil
 }
 
-func (r *splitImporter) Mark() { r.marked = mark{cursor: r.cursor.Clone(), latentGaps: r.latentGaps} }
+func (r *splitImporter) Mark() { r.markHere() }
 
 func (r *splitImporter) Save(to *manifest.Append, _ bool) appender.Urgency {
 	to.Postgres = r.marked.cursor
-	to.Postgres.Turn = r.start.Postgres.Turn + r.turn + 1
-	to.LatentGaps, to.Types = r.marked.latentGaps, r.layout.declared()
+	to.Postgres.Turn = r.Start.Postgres.Turn + r.turn + 1
+	to.Types = r.layout.declared()
+	r.SaveFindings(to, r.marked.findings)
 	return appender.Required
 }
-
-func (r *splitImporter) Committed(context.Context) { r.turn++ }

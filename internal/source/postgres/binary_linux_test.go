@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -82,7 +83,7 @@ func TestACopyOfATableWithoutAKeyTakesEmptyRows(t *testing.T) {
 	var err error
 	h.topic, err = manifest.Create(context.Background(), h.env.Store, manifest.NewTopic{Name: "t"}, h.env.Topics)
 	h.must(err)
-	const rows = 3 * leastBatchRows
+	const rows = 3 * database.LeastBatchRows
 	h.db.Query(fmt.Sprintf(`create table t (a text, b int); alter table t replica identity full; create publication lake for all tables;
 		insert into t select case when g %% 2 = 0 then '' end from generate_series(1, %d) g`, rows))
 	h.cycle("")

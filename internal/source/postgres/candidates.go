@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -21,6 +22,32 @@ import (
 // candidates are the rows of the table that a comparison looks up in the topic.
 type candidates struct {
 	keys, values [][]byte
+}
+
+// Up to so many candidates are fetched once, and looked up in the topic. With more it is faster to read the whole topic.
+const maxLookedUp = 50_000
+
+// fetchIfFew makes the comparison of some candidates scan the table only once, and read only their stored rows.
+func (r *copier) fetchIfFew(ctx context.Context, spooled *spooledScans, rows region, count int64) error {
+	if count > maxLookedUp || r.decoder != nil {
+		return nil
+	}
+	r.scans = spooled
+	few, room := new(candidates), reconcile.SorterBytes(r.To.Env.MaxMemory)
+	err := r.eachRow(ctx, spooled, rows, r.layout, func(key []byte, row *scannedRow) error {
+		if room < 0 {
+			return nil
+		}
+		few.keys = append(few.keys, slices.Clone(key))
+		value, err := row.value()
+		few.values = append(few.values, slices.Clone(value))
+		room -= int64(len(value))
+		return err
+	})
+	if room >= 0 && !r.Txn.IsOpen && r.Start.Settings.Fold != manifest.FoldAll {
+		r.candidates = few
+	}
+	return err
 }
 
 const sampledCandidates = 16

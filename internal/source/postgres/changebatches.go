@@ -3,14 +3,13 @@ package postgres
 import (
 	"context"
 	"runtime"
-	"slices"
 	"sync"
 
-	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
-	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/value/headers"
+	"github.com/ledgerfold/ledgerfold/internal/value/primarykey"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -18,17 +17,17 @@ import (
 type decodedSection struct {
 	*section
 	runs []run
-	data *framed // nil until the messages are needed
+	data *database.Framed // nil until the messages are needed
 	err  error
 }
 
-var sectionRooms = sync.Pool{New: func() any { return new(framed) }}
+var sectionRooms = sync.Pool{New: func() any { return new(database.Framed) }}
 
 // messages returns those of the section, and reads them at the first call.
-func (s *decodedSection) messages() (framed, error) {
+func (s *decodedSection) messages() (database.Framed, error) {
 	if s.data == nil {
-		s.data = sectionRooms.Get().(*framed)
-		s.err = s.load(s.data)
+		s.data = sectionRooms.Get().(*database.Framed)
+		s.err = s.Load(s.data)
 	}
 	return *s.data, s.err
 }
@@ -55,10 +54,10 @@ func sectionsAtOnce(segmentBytes int64) int {
 
 // addSections adds the changes of the lane. Other goroutines decode the next sections meanwhile, unless that was done while they arrived.
 func (a *changeAdder) addSections(ctx context.Context) error {
-	decoder, why := a.newRunDecoder(a.batching(), a.drop)
+	decoder, why := a.newRunDecoder(a.Batching(), a.drop)
 	if decoder == nil {
-		a.because(why)
-		return a.addEach(ctx, a.lane.queue.all())
+		a.Because(why)
+		return a.addEach(ctx, a.lane.queue.All())
 	}
 	usesEarly := a.lane.earlyDecoder != nil && decoder.agreesWith(a.lane.earlyDecoder)
 	decoding := ahead.NewPool[*decodedSection]()
@@ -78,7 +77,7 @@ func (a *changeAdder) addSections(ctx context.Context) error {
 
 	sections, started := a.lane.allSections(), 0
 	for i := range sections {
-		for ; started < min(len(sections), i+1+sectionsAtOnce(a.run.SegmentBytes())); started++ {
+		for ; started < min(len(sections), i+1+sectionsAtOnce(a.Run.SegmentBytes())); started++ {
 			start(&decodedSection{section: sections[started]})
 		}
 		s, _ := decoding.First()
@@ -96,8 +95,8 @@ func (a *changeAdder) addSection(ctx context.Context, s *decodedSection) error {
 		return s.err
 	}
 	if s.isLarge() {
-		a.because(input.LargeRows)
-		return a.addEach(ctx, s.all())
+		a.Because(input.LargeRows)
+		return a.addEach(ctx, s.All())
 	}
 	end := 0
 	for i := range s.runs {
@@ -114,7 +113,7 @@ func (a *changeAdder) addSection(ctx context.Context, s *decodedSection) error {
 		if err != nil {
 			return err
 		}
-		if err := a.addEach(ctx, data[end-r.bytes:end].all()); err != nil {
+		if err := a.addEach(ctx, data[end-r.bytes:end].All()); err != nil {
 			return err
 		}
 	}
@@ -136,19 +135,19 @@ func (a *changeAdder) addBatch(ctx context.Context, r *run) (isTaken bool, _ err
 		why = input.Reinserted
 	}
 	if why != "" {
-		a.because(why)
+		a.Because(why)
 		return false, nil
 	}
 
 	// The import can pause before the batch, and the appender can commit there.
 	place.moveBefore(&a.cursor, &a.previous)
-	if a.steps >= stepsPerCheck && a.isTimeToPause() {
-		return false, errPaused
+	if a.IsTimeToPause() {
+		return false, database.ErrPaused
 	}
 
-	h := headers.Columns{Deletes: r.deletes, Deleter: a.deleter().V, Events: make([]int64, count)}
-	if a.usesTxn {
-		h.Txn = &[2]uint64{a.state.txn.Most, a.state.txn.Least}
+	h := headers.Columns{Deletes: r.deletes, Events: make([]int64, count), Txn: a.BatchTxn()}
+	if a.provesDeletes() {
+		h.Deleter = primarykey.Deleter
 	}
 	cursor, previous := a.cursor, a.previous
 	for row := range count {
@@ -162,30 +161,16 @@ func (a *changeAdder) addBatch(ctx context.Context, r *run) (isTaken bool, _ err
 		place.index++
 	}
 
-	b := input.ColumnBatch{Lines: slices.Repeat([]int64{max(a.line, 1)}, count), Event: a.event()}
-	if a.maySplit() {
-		b.Lines = rows.LinesFrom(a.line+1, count)
-	}
 	valueBytes := 0
 	if r.values != nil {
 		valueBytes = r.values.Bytes()
 	}
-	b.Rows = segments.NewBatchWith(count, r.values, &r.keys, &h)
+	batch := segments.NewBatchWith(count, r.values, &r.keys, &h)
 	r.values = nil
-	a.state.isOpen = a.usesTxn
-	isTaken, err := appender.TakeBatch(ctx, a.run, appender.Offer{ColumnBatch: &b})
-	if err != nil {
+	if isTaken, err := a.AddBatch(ctx, batch, count, valueBytes); !isTaken {
 		return false, err
 	}
-	if !isTaken {
-		b.Rows.Release()
-		return false, nil
-	}
-
 	a.cursor, a.previous, a.change.changePlace = cursor, previous, place
-	a.line = b.LastLine()
-	a.steps += count
-	a.bytes += int64(valueBytes)
 	if err := a.noteKeys(ctx, r); err != nil {
 		return true, err
 	}
@@ -194,16 +179,16 @@ func (a *changeAdder) addBatch(ctx context.Context, r *run) (isTaken bool, _ err
 
 // noteKeys does for the keys of a batch what addKeyed and take do for one. Most imports need neither.
 func (a *changeAdder) noteKeys(ctx context.Context, r *run) error {
-	if len(a.filled) == 0 && a.start.ErasedIn == 0 {
+	if len(a.filled) == 0 && a.Start.ErasedIn == 0 {
 		return nil
 	}
 	for row, isDelete := range r.deletes {
 		key := r.keys.Text(row)
 		a.checkFilled(key, nil)
-		if a.start.ErasedIn == 0 || (isDelete && !a.deleter().Valid) {
+		if a.Start.ErasedIn == 0 || (isDelete && !a.provesDeletes()) {
 			continue
 		}
-		if err := a.endErasure(ctx, key); err != nil {
+		if err := a.EndErasure(ctx, key); err != nil {
 			return err
 		}
 	}

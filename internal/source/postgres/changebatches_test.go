@@ -17,6 +17,7 @@ import (
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -220,7 +221,7 @@ func (r *replica) latest() *manifest.Manifest {
 type endlessCopy struct{ heap }
 
 func (*endlessCopy) scan(context.Context, catalog.Part, uint64, []field, server.UseRows) error {
-	return errPaused
+	return database.ErrPaused
 }
 
 func (*endlessCopy) fill(_ context.Context, row []pgoutput.Value, _, fields []field) (bool, error) {
@@ -240,12 +241,13 @@ type attempt struct {
 }
 
 func (r *replica) cycle(s script, w window, how attempt) error {
-	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: w, spool: &spool{sectionBytes: r.sectionBytes}}
-	defer f.spool.close()
+	f := feedWithoutServer(w, new(endlessCopy))
+	defer f.spool.Close()
 	f.early = newEarlyDecoding(0)
-	f.scansOf = func(*catalog.Table) scans { return new(endlessCopy) }
 	f.snapshot = &server.Snapshot{At: w.end}
-	one := &table{feed: f, lane: &lane{table: r.table, from: r.latest().Postgres.Position}, settings: r.latest().Settings, givenDrop: how.earlyDrop}
+	one := f.newTable(target{}, false, how.earlyDrop)
+	one.lane = &lane{table: r.table, from: r.latest().Postgres.Position, sectionBytes: r.sectionBytes}
+	one.settings = r.latest().Settings
 	one.define(r.table)
 	var err error
 	one.loaded, err = stateOf(r.Context(), r.latest(), f.progress)
@@ -261,7 +263,7 @@ func (r *replica) cycle(s script, w window, how attempt) error {
 	_, err = router.read(&s, w.end, func() bool {
 		transactions++
 		if transactions%5 == 0 && one.lane.queue != nil { // as when other tables fill the spool's memory
-			r.ok(one.lane.queue.flush())
+			r.ok(one.lane.queue.Flush())
 		}
 		if transactions == how.givesUpAt {
 			f.early.giveUp()
@@ -432,7 +434,7 @@ func TestBatchesOfChangesEqualSingleChanges(t *testing.T) {
 }
 
 func TestAnOddChangeLeavesItsNeighboursInBatches(t *testing.T) {
-	const neighbours = 2 * leastBatchRows
+	const neighbours = 2 * database.LeastBatchRows
 	omitted := "~\x00ledgerfold: omitted bytes: 100000000"
 	for name, c := range map[string]struct {
 		change  []byte
@@ -469,16 +471,16 @@ func TestAnOddChangeLeavesItsNeighboursInBatches(t *testing.T) {
 // The stream knows only the columns to drop that the options name. The topic may remember others.
 func TestEarlyBatchesAreTakenOnlyWithTheRightColumns(t *testing.T) {
 	messages := []any{described}
-	for i := range 4 * leastBatchRows {
+	for i := range 4 * database.LeastBatchRows {
 		messages = append(messages, insert(fmt.Sprint(i, " a secret")))
 	}
 	for _, expected := range [][]string{nil, {"b"}} {
 		r := newReplica(t, testTable(), nil, []string{"b"}, manifest.PostgresCopy{})
-		r.hasBatches, r.sectionBytes = true, 60*leastBatchRows
+		r.hasBatches, r.sectionBytes = true, 60*database.LeastBatchRows
 		how := attempt{store: r.store, isEarly: true, earlyDrop: expected}
 		r.ok(r.cycle(append(txn(20, messages...), manifest.LSN(100)), window{confirmed: 10, end: 100, flushed: 100}, how))
 		log := logOf(t, r.topic)
-		if len(log) != 4*leastBatchRows || strings.Contains(strings.Join(log, ""), "secret") || (r.earlySections > 0) != (expected != nil) {
+		if len(log) != 4*database.LeastBatchRows || strings.Contains(strings.Join(log, ""), "secret") || (r.earlySections > 0) != (expected != nil) {
 			t.Errorf("the stream drops %q: %d early sections were taken, and the log has %d rows: %.200q", expected, r.earlySections, len(log), fmt.Sprint(log))
 		}
 	}
@@ -499,9 +501,10 @@ func TestTheNullsOfAWideTableEndASectionEarly(t *testing.T) {
 	}
 	stream := append(txn(20, messages...), manifest.LSN(100))
 
-	f := &feed{catalog: new(catalog.Catalog), spool: new(spool)}
-	defer f.spool.close()
-	wide := &table{feed: f, lane: &lane{table: record.Table(tableOID, nil), from: 10}}
+	f := feedWithoutServer(window{}, nil)
+	defer f.spool.Close()
+	wide := f.newTable(target{}, false, nil)
+	wide.lane = &lane{table: record.Table(tableOID, nil), from: 10}
 	wide.define(wide.lane.table)
 	router := newRouter(f.spool, nil)
 	router.add(wide.lane)

@@ -98,7 +98,7 @@ func (r *importer) eachChange(ctx context.Context, use func(*change) error) erro
 		return nil
 	}
 	reader := r.newChangeReader()
-	return reader.readAll(ctx, r.lane.queue.all(), use)
+	return reader.readAll(ctx, r.lane.queue.All(), use)
 }
 
 // changeAdder adds the changes of an import. addChange is the definition, and changebatches.go adds most changes faster.
@@ -115,7 +115,7 @@ func (r *importer) addChanges(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.usesTxn = r.usesTxn || twins != nil // a twin that is missing makes the import a repair
+	r.UsesTxn = r.UsesTxn || twins != nil // a twin that is missing makes the import a repair
 	reinserts, err := r.findReinserts(ctx)
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func (a *changeAdder) addEach(ctx context.Context, messages iter.Seq2[[]byte, er
 
 func (a *changeAdder) addChange(ctx context.Context, c *change) error {
 	c.moveBefore(&a.cursor, &a.previous)
-	if err := a.nextStep(ctx, true); err != nil {
+	if err := a.NextStep(ctx, true); err != nil {
 		return err
 	}
 	a.checkKey(c)
@@ -192,7 +192,7 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 	if !hasNew {
 		r.key = l.appendKey(r.key[:0], c.Old)
 		r.checkFilled(r.key, nil)
-		return r.addDelete(ctx, r.key)
+		return r.deleteRow(ctx, r.key)
 	}
 	r.key = l.appendKey(r.key[:0], c.New)
 	var oldKey []byte
@@ -213,11 +213,11 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 		return err
 	}
 	r.value = l.appendValue(r.value[:0], c.New)
-	if oldKey != nil && r.whyBad() == nil {
-		return r.addMove(ctx, oldKey, omission)
+	if oldKey != nil && r.whyRowIsBad() == nil {
+		return r.AddMove(ctx, oldKey, r.key, r.value, omission)
 	}
 	if oldKey != nil {
-		if err := r.addDelete(ctx, oldKey); err != nil {
+		if err := r.deleteRow(ctx, oldKey); err != nil {
 			return err
 		}
 	}

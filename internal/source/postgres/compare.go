@@ -4,45 +4,28 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
-)
-
-// A repair adds only differences. It sorts digests of the topic's rows and of the table's, and merges them. A second scan of the same
-// snapshot then fetches the rows that differ. So its temporary files have some 50 bytes for a row, however wide that is.
-
-// difference says how the topic differs from a row of the table.
-type difference byte
-
-const (
-	rowAbsent difference = iota // it lacks the row
-	rowChanged
-	rowMigrated // only in columns that are new or redefined (see digester), or in its mark
 )
 
 // comparison is that of the topic with a region of the table.
 type comparison struct {
-	*importer
+	*copier
 	region   region
 	columns  *layout // that are read
 	mayPause bool
 
-	through  place // the last row that was compared
-	isPaused bool  // the region has more rows
-	sweeps   bool  // rows of the topic that the region lacks are deleted
+	through  database.Place // the last row that was compared
+	isPaused bool           // the region has more rows
+	sweeps   bool           // rows of the topic that the region lacks are deleted
 
-	differing *spill.Sorter // places of rows; the data is their difference
-	count     int64         // of these
-	absent    int64         // of these, how many the topic lacks
+	differing *database.Differences // nil if only deletes are wanted
 
 	stale [][]byte // keys of rows that are yet to be deleted
 
@@ -51,12 +34,12 @@ type comparison struct {
 }
 
 // compareParts adds the rows that are left and that the topic lacks, or has with other values.
-func (r *importer) compareParts(ctx context.Context) error {
+func (r *copier) compareParts(ctx context.Context) error {
 	left, job := r.regionLeft(), &r.cursor.Copy
 	if hasRows, err := r.hasRows(ctx, left); !hasRows || err != nil {
 		return err
 	}
-	if r.definition.Key == nil { // only all twins of a row tell whether one is missing
+	if r.table.Key == nil { // only all twins of a row tell whether one is missing
 		job.Sweeps = true
 		return nil
 	}
@@ -66,14 +49,23 @@ func (r *importer) compareParts(ctx context.Context) error {
 		}
 		left = r.regionLeft()
 	}
-	c := comparison{importer: r, region: left, sweeps: job.Sweeps && r.isWhole(left)}
+	c := comparison{copier: r, region: left, sweeps: job.Sweeps && r.isWhole(left)}
 	return c.addRows(ctx)
+}
+
+// compareRegion adds the differing rows of a table with a key, and returns how many of them the topic lacked. The region has the parts
+// that the cursor has left, perhaps with filters.
+func (r *copier) compareRegion(ctx context.Context, rows region) (absent int64, _ error) {
+	c := comparison{copier: r, region: rows}
+	err := c.addRows(ctx)
+	r.candidates = nil
+	return c.differing.Absent, err
 }
 
 // addRows is compareParts for a table with a key. The region has the parts that the cursor has left.
 func (c *comparison) addRows(ctx context.Context) error {
 	job := &c.cursor.Copy
-	c.columns, c.mayPause, c.differing = c.layout, !c.cannotResume, c.newSorter()
+	c.columns, c.mayPause, c.differing = c.layout, !c.cannotResume, c.NewDifferences()
 	defer c.differing.Close()
 	if err := c.find(ctx); err != nil {
 		return err
@@ -83,38 +75,38 @@ func (c *comparison) addRows(ctx context.Context) error {
 	if err := c.addDiffering(ctx, ids); err != nil || !c.isPaused {
 		return err
 	}
-	job.Parts, job.Row = ids[c.through.part:], c.through.row
-	return errPaused
+	job.Parts, job.Row = ids[c.through.Part:], c.through.Row
+	return database.ErrPaused
 }
 
-func (r *importer) isWhole(rows region) bool {
-	return rows.after == 0 && len(rows.parts) == len(r.definition.Parts)
+func (r *copier) isWhole(rows region) bool {
+	return rows.after == 0 && len(rows.parts) == len(r.table.Parts)
 }
 
 // sweep deletes the rows that the table lacks. For a table without a key it also adds the missing twins. It needs one scan of the
 // whole table within a cycle.
-func (r *importer) sweep(ctx context.Context) error {
-	c := comparison{importer: r, region: region{parts: r.definition.Parts}, columns: r.layout, sweeps: true}
-	if r.definition.Key != nil {
+func (r *copier) sweep(ctx context.Context) error {
+	c := comparison{copier: r, region: region{parts: r.table.Parts}, columns: r.layout, sweeps: true}
+	if r.table.Key != nil {
 		c.columns = r.keyLayout()
 		return c.find(ctx)
 	}
-	c.differing = r.newSorter()
+	c.differing = r.NewDifferences()
 	defer c.differing.Close()
 	if err := c.find(ctx); err != nil {
 		return err
 	}
-	if c.count > 0 && r.start.ErasedIn > 0 {
-		r.to.Doubts.Raise(manifest.DoubtUnerased, "the table has no key, so a repair adds erased rows again if the database still has them")
+	if c.differing.Count > 0 && r.Start.ErasedIn > 0 {
+		r.To.Doubts.Raise(manifest.DoubtUnerased, "the table has no key, so a repair adds erased rows again if the database still has them")
 	}
 	return c.addDiffering(ctx, nil)
 }
 
-func (r *importer) keyLayout() *layout {
-	return layoutOfColumns(r.definition, func(name string) bool { return slices.Contains(r.definition.Key, name) })
+func (r *copier) keyLayout() *layout {
+	return layoutOfColumns(r.table, func(name string) bool { return slices.Contains(r.table.Key, name) })
 }
 
-func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
+func (r *copier) hasRows(ctx context.Context, rows region) (bool, error) {
 	for _, part := range rows.parts {
 		if hasRows, err := r.scans.hasRows(ctx, part); hasRows || err != nil {
 			return hasRows, pauseAfterDDL(err)
@@ -125,19 +117,32 @@ func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
 
 // find notes the differing rows, and deletes the stale rows.
 func (c *comparison) find(ctx context.Context) error {
-	sorter := c.newSorter()
-	defer sorter.Close()
-	stored, err := c.readStoredBeside(ctx, c.differing != nil, func(ctx context.Context) error { return c.sortTable(ctx, sorter) })
-	if err != nil {
-		return err
+	stored := database.Stored{IsKeyless: c.table.Key == nil}
+	if c.differing != nil {
+		digester := c.newDigester(c.layout)
+		stored.Digest = digester.ofStored
 	}
-	defer stored.close()
-	c.sweeps = c.sweeps && !c.isPaused
-	wanted, err := sorter.Sorted(ctx)
-	if err != nil {
-		return err
+	if c.candidates != nil {
+		stored.Messages = c.candidates.stored(ctx, c.Run.Topic())
 	}
-	if err := c.merge(ctx, stored, wanted); err != nil {
+	ignoresUpdates := slices.Contains(c.table.Unpublished, "update") || (c.keepsFirst() && c.forgetsUpdates)
+	keepsDeleted := c.table.KeepsDeletedRows()
+	err := c.Compare(ctx, stored, c.digestTable, func(stored *database.StoredRow, row *database.TableRow) error {
+		switch {
+		case row == nil && c.sweeps && !keepsDeleted:
+			return c.noteStale(ctx, stored.Key)
+		case row == nil, c.differing == nil:
+		case stored == nil:
+			return c.differing.Add(row.Place, database.RowAbsent)
+		case ignoresUpdates:
+		case differInKeptColumns(stored.Values, row.Values):
+			return c.differing.Add(row.Place, database.RowChanged)
+		case stored.Values != row.Values || stored.IsMarked:
+			return c.differing.Add(row.Place, database.RowMigrated)
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	return c.deleteStale(ctx)
@@ -146,20 +151,17 @@ func (c *comparison) find(ctx context.Context) error {
 // errEnough ends a scan early, and with it its connection.
 var errEnough = errors.New("enough rows were read")
 
-// sortTable adds a record for each row: its identity and its number, and as data the digest of its values and its place.
-func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error {
+// digestTable passes the rows of the region to add, until the time is over.
+func (c *comparison) digestTable(ctx context.Context, add func(*database.TableRow) error) error {
 	const checkEvery = 4096
-	var number uint64
-	var data []byte
-	err := c.digestRows(ctx, func(row *digestedRow) error {
-		data = binary.BigEndian.AppendUint64(append(data[:0], row.values[:]...), uint64(row.part))
-		data = binary.BigEndian.AppendUint64(data, row.row)
-		c.through = row.place
-		number++
-		if err := sorter.Add(spill.Key{row.id[0], row.id[1], number}, data); err != nil {
+	count := 0
+	err := c.digestRows(ctx, func(row *database.TableRow) error {
+		c.through = row.Place
+		count++
+		if err := add(row); err != nil {
 			return err
 		}
-		if stop := c.to.Env.Stop; c.mayPause && number%checkEvery == 0 && stop != nil && stop() {
+		if c.mayPause && count%checkEvery == 0 && c.IsTimeOver() {
 			return errEnough
 		}
 		return nil
@@ -167,64 +169,16 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 	if err != errEnough {
 		return err
 	}
-	c.isPaused = true
+	c.isPaused, c.sweeps = true, false
 	c.scans.release() // the connection has ended with the scan
 	return nil
-}
-
-func (c *comparison) merge(ctx context.Context, stored *storedRows, wanted spill.Reader) error {
-	// The method select cannot tell which updates it has logged before, because such a topic forgets them.
-	ignoresUpdates := slices.Contains(c.definition.Unpublished, "update") || (c.state.keepsFirst && c.feed.method == bySelect)
-	var record spill.Record
-	recordErr := wanted(&record)
-	row, err := stored.next()
-	for err == nil && (recordErr == nil || recordErr == io.EOF && row != nil) {
-		order := c.order(row, &record, recordErr == nil)
-		switch {
-		case order < 0 && c.definition.KeepsDeletedRows():
-		case order == 0 && ignoresUpdates:
-		case order < 0 && c.sweeps:
-			err = c.noteStale(ctx, row.key)
-		case order > 0:
-			err = c.noteDiffering(&record, rowAbsent)
-		case order == 0 && differInKeptColumns(row.values, segments.Digest(record.Data)):
-			err = c.noteDiffering(&record, rowChanged)
-		case order == 0 && (row.values != segments.Digest(record.Data) || row.isMarked):
-			err = c.noteDiffering(&record, rowMigrated)
-		}
-		if order >= 0 {
-			recordErr = wanted(&record)
-		}
-		if order <= 0 && err == nil {
-			row, err = stored.next()
-		}
-	}
-	if recordErr == io.EOF {
-		return err
-	}
-	return cmp.Or(err, recordErr)
-}
-
-// order returns -1 if the table lacks the stored row, 1 if the topic lacks the row of the record, and 0 if they are the same row.
-func (c *comparison) order(row *storedRow, record *spill.Record, hasRecord bool) int {
-	switch {
-	case !hasRecord:
-		return -1
-	case row == nil:
-		return 1
-	case c.definition.Key != nil:
-		return slices.Compare(row.id[:], record.Key[:2])
-	case row.id[0] == record.Key[0] && row.values != segments.Digest(record.Data):
-		return -1
-	}
-	return cmp.Compare(row.id[0], record.Key[0])
 }
 
 // noteStale collects keys, so that one query can audit many deletes before a commit has any of them.
 func (c *comparison) noteStale(ctx context.Context, key []byte) error {
 	const batchKeys = 1024
 	if c.unidentified != nil {
-		return fmt.Errorf("%s has no key, so all its rows must be read to find the deleted ones: %w", c.definition.Name, c.unidentified)
+		return fmt.Errorf("%s has no key, so all its rows must be read to find the deleted ones: %w", c.table.Name, c.unidentified)
 	}
 	c.stale = append(c.stale, bytes.Clone(key))
 	if len(c.stale) < batchKeys {
@@ -244,39 +198,23 @@ func (c *comparison) deleteStale(ctx context.Context) error {
 	return nil
 }
 
-func (c *comparison) noteDiffering(record *spill.Record, how difference) error {
-	if c.differing == nil {
-		return nil
-	}
-	at := record.Data[len(segments.Digest{}):]
-	c.count++
-	if how == rowAbsent {
-		c.absent++
-	}
-	return c.differing.Add(spill.Key{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}, []byte{byte(how)})
-}
-
 // addDiffering adds the rows that differ, in the order of their places. It advances the cursor if it gets the IDs of the region's parts.
 func (c *comparison) addDiffering(ctx context.Context, ids []string) error {
-	if c.count == 0 {
+	if c.differing.Count == 0 {
 		return nil
 	}
-	read, err := c.differing.Sorted(ctx)
-	if err != nil {
+	err := c.differing.Sort(ctx)
+	switch {
+	case err != nil:
 		return err
-	}
-	d := differences{read: read}
-	if err := read(&d.next); err != nil {
-		return err
-	}
-	if ids != nil && c.feed.decoder == nil {
-		err = c.addInBatches(ctx, ids, &d)
-	} else {
-		err = c.addOneByOne(ctx, ids, &d)
+	case ids != nil && c.decoder == nil:
+		err = c.addInBatches(ctx, ids)
+	default:
+		err = c.addOneByOne(ctx, ids)
 	}
 	switch err {
 	case nil:
-		return errPaused // rows are missing that the same snapshot had, so their partition was detached
+		return database.ErrPaused // rows are missing that the same snapshot had, so their partition was detached
 	case errEnough:
 		c.scans.release()
 		return nil
@@ -284,48 +222,33 @@ func (c *comparison) addDiffering(ctx context.Context, ids []string) error {
 	return err
 }
 
-// differences reads comparison.differing.
-type differences struct {
-	read   spill.Reader
-	next   spill.Record
-	isOver bool
+// differsAt is Differences.Take. Behind the last row that differs, it returns errEnough, which ends the scan.
+func (c *comparison) differsAt(at database.Place) (how database.Difference, differs bool, _ error) {
+	if err := c.endIfEnough(); err != nil {
+		return 0, false, err
+	}
+	return c.differing.Take(at)
 }
 
-// at reports whether the row at a place differs. Behind the last one that does, it returns errEnough, which ends the scan.
-func (d *differences) at(p place) (how difference, differs bool, err error) {
-	if d.isOver {
-		return 0, false, errEnough
-	}
-	if d.next.Key != (spill.Key{uint64(p.part), p.row}) {
-		return 0, false, nil
-	}
-	how = difference(d.next.Data[0])
-	if err = d.read(&d.next); err == io.EOF {
-		d.isOver, err = true, nil
-	}
-	return how, err == nil, err
-}
-
-// end returns what at would return for a further row.
-func (d *differences) end() error {
-	if d.isOver {
+func (c *comparison) endIfEnough() error {
+	if _, hasNext := c.differing.Next(); !hasNext {
 		return errEnough
 	}
 	return nil
 }
 
-func (c *comparison) addInBatches(ctx context.Context, ids []string, d *differences) error {
-	for !d.isOver {
-		i := int(d.next.Key[0])
+func (c *comparison) addInBatches(ctx context.Context, ids []string) error {
+	for next, hasNext := c.differing.Next(); hasNext; {
+		i := next.Part
 		part := c.region.parts[i]
-		scan := c.newPartCopy(part.OID, ids[i:], d.next.Key[1]-1)
+		scan := c.newPartCopy(part.OID, ids[i:], next.Row-1)
 		scan.mayPause = false // or the comparison would be lost
 		err := scan.copy(ctx, part, func(row *scannedRow) (bool, error) {
-			how, differs, err := d.at(place{i, row.id})
+			how, differs, err := c.differsAt(database.Place{Part: i, Row: row.id})
 			if !differs {
 				return false, err
 			}
-			if how == rowAbsent {
+			if how == database.RowAbsent {
 				key, err := row.key()
 				if err != nil {
 					return false, err
@@ -334,30 +257,31 @@ func (c *comparison) addInBatches(ctx context.Context, ids []string, d *differen
 			}
 			return c.admits(ctx, part.OID, row.id, how)
 		})
-		if err != nil || !d.isOver && int(d.next.Key[0]) == i {
+		next, hasNext = c.differing.Next()
+		if err != nil || (hasNext && next.Part == i) {
 			return err
 		}
 	}
-	return d.end()
+	return errEnough
 }
 
-func (c *comparison) addOneByOne(ctx context.Context, ids []string, d *differences) error {
-	err := c.scan(ctx, c.region, c.layout, func(at place, row []pgoutput.Value) error {
-		how, differs, err := d.at(at)
+func (c *comparison) addOneByOne(ctx context.Context, ids []string) error {
+	err := c.scan(ctx, c.region, c.layout, func(at database.Place, row []pgoutput.Value) error {
+		how, differs, err := c.differsAt(at)
 		if !differs {
 			return err
 		}
-		if err := c.nextStep(ctx, false); err != nil {
+		if err := c.NextStep(ctx, false); err != nil {
 			return err
 		}
-		c.because(input.CheckedRows)
-		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, how); err != nil {
+		c.Because(input.CheckedRows)
+		if err := c.addCopied(ctx, c.region.parts[at.Part].OID, at.Row, row, how); err != nil {
 			return err
 		}
 		if ids != nil {
-			c.cursor.Copy.Parts, c.cursor.Copy.Row = ids[at.part:], at.row
+			c.cursor.Copy.Parts, c.cursor.Copy.Row = ids[at.Part:], at.Row
 		}
 		return nil
 	})
-	return cmp.Or(err, d.end())
+	return cmp.Or(err, c.endIfEnough())
 }

@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
-	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
-	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
@@ -21,13 +19,13 @@ import (
 // partCopy adds the rows of one part. If none of them needs a decision, it collects them in chunks, of which other goroutines make
 // column batches. The first rows, the last ones, and a chunk that makes no batch are added one by one, which gives the same messages.
 type partCopy struct {
-	*importer
+	*copier
 	part   uint32   // its OID
 	ids    []string // of this part and those behind it
 	fields []field  // of the layout, with the forms in which they are fetched
 
 	mayPause bool
-	how      difference // of all rows, as far as addCopied has to know
+	how      database.Difference // of all rows, as far as addCopied has to know
 
 	whyNone    input.Reason // why each row needs a decision, or ""
 	mostBytes  int64        // of a batch; 0 if there are none
@@ -35,27 +33,22 @@ type partCopy struct {
 	alone      int          // rows that addAlone has had
 	valueBytes int64        // of the first rows
 	last       uint64       // id of the last row that was added
-	filling    *batchChunk
-	making     *ahead.Pool[*batchChunk]
-	spare      []*batchChunk
+	chunks     *database.Chunks[batchChunk]
 
 	parsed rowChunk
 	row    []pgoutput.Value
 	room   []byte
 }
 
-// leastBatchRows is how many rows are worth a batch. So many also show how large the rows are.
-const leastBatchRows = 1024
-
-func (r *importer) newPartCopy(part uint32, ids []string, after uint64) *partCopy {
+func (r *copier) newPartCopy(part uint32, ids []string, after uint64) *partCopy {
 	return &partCopy{
-		importer: r, part: part, ids: ids, fields: r.fetched(r.layout), mayPause: true, how: rowAbsent, last: after,
-		making: ahead.NewPool[*batchChunk](), filling: new(batchChunk), row: make([]pgoutput.Value, len(r.layout.fields)),
+		copier: r, part: part, ids: ids, fields: r.fetched(r.layout), mayPause: true, how: database.RowAbsent, last: after,
+		row: make([]pgoutput.Value, len(r.layout.fields)),
 	}
 }
 
 // fetched returns the fields of a layout with the forms in which a scan can fetch them.
-func (r *importer) fetched(l *layout) []field {
+func (r *copier) fetched(l *layout) []field {
 	fields := slices.Clone(l.fields)
 	for i := range fields {
 		fields[i].isBinary = fields[i].typ.HasBinaryForm() && r.scans.sendsBinary()
@@ -66,20 +59,21 @@ func (r *importer) fetched(l *layout) []field {
 // copy scans the part, and adds the rows that a filter takes, or all if that is nil. A filter is for a table with a key whose texts are
 // UTF-8, and makes all decisions about a row. If it returns errEnough, the rows before that one are added first.
 func (c *partCopy) copy(ctx context.Context, part catalog.Part, takes func(*scannedRow) (bool, error)) error {
-	defer c.making.Close()
+	c.chunks = database.NewChunks(func(chunk *batchChunk) error { return c.take(ctx, chunk) })
+	defer c.chunks.Close()
 	use := func(rows server.Rows, count int) error { return c.add(ctx, rows, count) }
 	switch {
 	case takes != nil:
-		use, c.how = c.filtered(ctx, takes), rowMigrated
+		use, c.how = c.filtered(ctx, takes), database.RowMigrated
 	case len(c.layout.key) == 0:
 		c.whyNone = input.NoKey
-	case c.feed.decoder != nil:
+	case c.decoder != nil:
 		c.whyNone = input.NotUTF8
-	case c.start.ErasedIn != 0 || c.audit.suspect[c.part]:
+	case c.Start.ErasedIn != 0 || c.audit.suspect[c.part]:
 		c.whyNone = input.CheckedRows
 	}
 	if c.whyNone == "" {
-		c.mostBytes = appender.BatchBytesOf(c.run)
+		c.mostBytes = appender.BatchBytesOf(c.Run)
 	}
 	err := c.scans.scan(ctx, part, c.last, c.fields, use)
 	if err != nil && err != errEnough {
@@ -93,7 +87,7 @@ func (c *partCopy) filtered(ctx context.Context, takes func(*scannedRow) (bool, 
 	var parsed rowChunk
 	row, last := newScannedRow(c.layout, c.fields), c.last
 	return func(rows server.Rows, _ int) error {
-		if err := parsed.load(c.definition.Name, rows, c.fields, &last); err != nil {
+		if err := parsed.load(c.table.Name, rows, c.fields, &last); err != nil {
 			return err
 		}
 		first := 0 // of the rows that are taken and not added yet
@@ -116,7 +110,7 @@ func (c *partCopy) filtered(ctx context.Context, takes func(*scannedRow) (bool, 
 // add takes the next rows of the scan, which are so many.
 func (c *partCopy) add(ctx context.Context, rows server.Rows, left int) error {
 	for len(rows) > 0 {
-		chunk := c.filling
+		chunk := c.chunks.Filling
 		size, count := c.fitting(rows, left)
 		left -= max(count, 1)
 		if count == 0 {
@@ -133,11 +127,8 @@ func (c *partCopy) add(ctx context.Context, rows server.Rows, left int) error {
 		if bytesLeft, rowsLeft := c.roomLeft(); bytesLeft > 0 && rowsLeft > 0 {
 			continue
 		}
-		c.startBatch()
-		for pending, _ := c.making.Pending(); pending > min(runtime.GOMAXPROCS(0), 8); pending-- {
-			if err := c.takeFirst(ctx); err != nil {
-				return err
-			}
+		if err := c.startBatch(); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -162,7 +153,7 @@ func (c *partCopy) fitting(rows server.Rows, all int) (size, count int) {
 
 // roomLeft returns what the chunk that fills can take. It is full when one of both is used up.
 func (c *partCopy) roomLeft() (bytes, rows int) {
-	return int(c.mostBytes/3) - len(c.filling.data), c.mostRows - c.filling.rows
+	return int(c.mostBytes/3) - len(c.chunks.Filling.data), c.mostRows - c.chunks.Filling.rows
 }
 
 // addAlone adds a row without a batch, behind all that were taken.
@@ -171,85 +162,72 @@ func (c *partCopy) addAlone(ctx context.Context, row server.Rows) error {
 		return err
 	}
 	why := input.LargeRows
-	if c.alone < leastBatchRows {
+	if c.alone < database.LeastBatchRows {
 		why = input.FirstCopied
 	}
-	c.because(cmp.Or(c.whyNone, why))
+	c.Because(cmp.Or(c.whyNone, why))
 	err := c.addEach(ctx, row)
 	c.alone++
-	if c.alone <= leastBatchRows {
+	if c.alone <= database.LeastBatchRows {
 		c.valueBytes += int64(len(c.value))
 	}
-	if c.alone == leastBatchRows {
-		c.mostRows = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
+	if c.alone == database.LeastBatchRows {
+		c.mostRows = c.Batching().Rows(int(c.valueBytes/database.LeastBatchRows), len(c.fields))
 	}
 	return err
 }
 
 // flush adds all rows that were taken.
 func (c *partCopy) flush(ctx context.Context) error {
-	if c.filling.rows >= leastBatchRows {
-		c.startBatch()
-	}
-	for pending, _ := c.making.Pending(); pending > 0; pending-- {
-		if err := c.takeFirst(ctx); err != nil {
+	if c.chunks.Filling.rows >= database.LeastBatchRows {
+		if err := c.startBatch(); err != nil {
 			return err
 		}
 	}
-	defer c.filling.reset()
-	if c.filling.rows > 0 {
-		c.because(input.FewRows)
+	if err := c.chunks.Flush(); err != nil {
+		return err
 	}
-	return c.addEach(ctx, c.filling.data)
+	defer c.chunks.Filling.reset()
+	if c.chunks.Filling.rows > 0 {
+		c.Because(input.FewRows)
+	}
+	return c.addEach(ctx, c.chunks.Filling.data)
 }
 
-func (c *partCopy) startBatch() {
-	chunk, each := c.filling, c.messageOf(nil, nil)
-	batching := c.batching()
-	allFit := int64(len(chunk.data)) <= c.memory.IncompressibleBytes()/2 // otherwise addEach checks each row
-	c.making.Start(0, func() *batchChunk {
+func (c *partCopy) startBatch() error {
+	each, batching := c.Message(nil, nil), c.Batching()
+	allFit := int64(len(c.chunks.Filling.data)) <= c.Memory.IncompressibleBytes()/2 // otherwise addEach checks each row
+	return c.chunks.Start(func(chunk *batchChunk) {
 		if allFit {
 			chunk.makeBatch(c.layout, c.fields, each, batching)
 		}
-		return chunk
 	})
-	c.filling = new(batchChunk)
-	if last := len(c.spare) - 1; last >= 0 {
-		c.filling, c.spare = c.spare[last], c.spare[:last]
-	}
 }
 
-// takeFirst adds the oldest chunk that was started.
-func (c *partCopy) takeFirst(ctx context.Context) error {
-	chunk, _ := c.making.First()
-	c.making.Release()
-	c.spare = append(c.spare, chunk)
+// take adds a chunk that was started.
+func (c *partCopy) take(ctx context.Context, chunk *batchChunk) error {
 	defer chunk.reset()
-	if c.mayPause && c.to.Env.Stop != nil && c.to.Env.Stop() {
-		return errPaused
+	if c.mayPause && c.IsTimeOver() {
+		return database.ErrPaused
 	}
 	switch {
 	case chunk.batch == nil || chunk.firstID <= c.last:
-		c.because(input.NoColumns)
+		c.Because(input.NoColumns)
 		return c.addEach(ctx, chunk.data)
 	case chunk.batch.Bytes() > c.mostBytes:
-		c.because(input.LargeRows)
+		c.Because(input.LargeRows)
 		return c.addEach(ctx, chunk.data)
 	}
 
-	b := input.ColumnBatch{Rows: chunk.batch, Lines: rows.LinesFrom(c.line+1, chunk.rows), Event: c.event()}
-	valueBytes := chunk.batch.Shredded().Bytes()
-	c.state.isOpen = true
-	isTaken, err := appender.TakeBatch(ctx, c.run, appender.Offer{ColumnBatch: &b})
+	batch := chunk.batch
+	chunk.batch = nil
+	isTaken, err := c.AddBatch(ctx, batch, chunk.rows, batch.Shredded().Bytes())
 	if err != nil {
 		return err
 	}
 	if !isTaken {
 		return c.addEach(ctx, chunk.data)
 	}
-	chunk.batch = nil
-	c.line = b.LastLine()
-	c.bytes += int64(valueBytes)
 	c.last = chunk.lastID
 	c.cursor.Copy.Parts, c.cursor.Copy.Row = c.ids, chunk.lastID
 	return ctx.Err()
@@ -257,7 +235,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 
 // addEach adds rows one by one.
 func (c *partCopy) addEach(ctx context.Context, rows server.Rows) error {
-	return c.parsed.each(c.definition.Name, rows, c.fields, &c.last, func(id uint64, values [][]byte) error { return c.addOne(ctx, id, values) })
+	return c.parsed.each(c.table.Name, rows, c.fields, &c.last, func(id uint64, values [][]byte) error { return c.addOne(ctx, id, values) })
 }
 
 func (c *partCopy) addOne(ctx context.Context, id uint64, values [][]byte) error {
@@ -268,7 +246,7 @@ func (c *partCopy) addOne(ctx context.Context, id uint64, values [][]byte) error
 	if err := c.decode(ctx, c.fields, c.row); err != nil {
 		return err
 	}
-	if err := c.nextStep(ctx, c.mayPause); err != nil {
+	if err := c.NextStep(ctx, c.mayPause); err != nil {
 		return err
 	}
 	if err := c.addCopied(ctx, c.part, id, c.row, c.how); err != nil {

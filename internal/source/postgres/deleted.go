@@ -7,6 +7,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -14,14 +15,14 @@ import (
 )
 
 // sweepFor is sweep for a table with a key and so many rows, which has lost at most so many of the keys that the topic has. If they are few, it needs no sort.
-func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
-	if most < 0 || r.feed.decoder != nil {
+func (r *copier) sweepFor(ctx context.Context, direct *sqlScans, most, rows int64) error {
+	if most < 0 || r.decoder != nil {
 		return r.sweep(ctx)
 	}
-	difference := newKeyDifference(int(most), reconcile.SorterBytes(r.to.Env.MaxMemory))
+	difference := newKeyDifference(int(most), reconcile.SorterBytes(r.To.Env.MaxMemory))
 	err := r.addStoredKeys(ctx, difference)
 	if err == nil {
-		err = r.subtractTableKeys(ctx, difference, rows)
+		err = r.subtractTableKeys(ctx, direct, difference, rows)
 	}
 	if err == errEnough {
 		r.scans.release() // the connection may have ended with the scan
@@ -38,12 +39,12 @@ func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 }
 
 // addStoredKeys adds each key that has a row in the topic. It returns errEnough if it cannot add each exactly once.
-func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) error {
+func (r *copier) addStoredKeys(ctx context.Context, to *keyDifference) error {
 	const entryBytes = 64
-	if err := r.run.CommitSoFar(ctx); err != nil {
+	if err := r.Run.CommitSoFar(ctx); err != nil {
 		return err
 	}
-	reader, err := readerlib.Open(ctx, r.run.Topic(), storedView(false))
+	reader, err := readerlib.Open(ctx, r.Run.Topic(), database.StoredView(false))
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) e
 	if err := reader.Seek(ctx, readerlib.After(reader.Snapshot().Horizon.EndOfEntry())); err != nil {
 		return err
 	}
-	isLive, room := make(map[string]bool), reconcile.SorterBytes(r.to.Env.MaxMemory)
+	isLive, room := make(map[string]bool), reconcile.SorterBytes(r.To.Env.MaxMemory)
 	var mayBeRecent [1 << 16]bool // by the hash of a key, which spares most of them the map
 	for m, err := range reader.Messages(ctx) {
 		room -= entryBytes + int64(len(m.Key))
@@ -90,7 +91,7 @@ func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) e
 }
 
 // subtractTableKeys returns errEnough unless it finds so many.
-func (r *selectImporter) subtractTableKeys(ctx context.Context, from *keyDifference, rows int64) error {
+func (r *copier) subtractTableKeys(ctx context.Context, direct *sqlScans, from *keyDifference, rows int64) error {
 	subtract := func(key []byte, _ *scannedRow) error {
 		rows--
 		if !from.add(key, xxh3.Hash(key), -1) {
@@ -103,11 +104,11 @@ func (r *selectImporter) subtractTableKeys(ctx context.Context, from *keyDiffere
 	isInteger := func(c catalog.Column) bool {
 		return c.Name == keys.fields[0].name && slices.Contains([]uint32{int2OID, int4OID, int8OID}, c.TypeOID)
 	}
-	if len(keys.fields) > 1 || !slices.ContainsFunc(r.definition.Columns, isInteger) {
-		return r.eachRow(ctx, r.scans, region{parts: r.definition.Parts}, keys, subtract)
+	if len(keys.fields) > 1 || !slices.ContainsFunc(r.table.Columns, isInteger) {
+		return r.eachRow(ctx, r.scans, region{parts: r.table.Parts}, keys, subtract)
 	}
-	for _, part := range r.definition.Parts {
-		if err := r.direct.scanIntegers(ctx, part, keys.fields[0].name, func(text []byte) error { return subtract(text, nil) }); err != nil {
+	for _, part := range r.table.Parts {
+		if err := direct.scanIntegers(ctx, part, keys.fields[0].name, func(text []byte) error { return subtract(text, nil) }); err != nil {
 			return pauseAfterDDL(err)
 		}
 	}

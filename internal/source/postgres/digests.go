@@ -4,15 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
-	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -32,8 +31,8 @@ type digester struct {
 	room    []byte
 }
 
-func (r *importer) newDigester(columns *layout) digester {
-	hasher := r.run.Topic().Hasher()
+func (r *copier) newDigester(columns *layout) digester {
+	hasher := r.Run.Topic().Hasher()
 	return digester{hasher: hasher, seed: reconcile.IdentityOf(hasher.Digest(nil))[0], columns: columns, kept: r.audit.kept}
 }
 
@@ -108,16 +107,9 @@ func differInKeptColumns(a, b segments.Digest) bool {
 	return reconcile.IdentityOf(a)[1] != reconcile.IdentityOf(b)[1]
 }
 
-// digestedRow is what a comparison needs of a row of the table.
-type digestedRow struct {
-	place
-	id     reconcile.Identity // see storedRow
-	values segments.Digest
-}
-
 // digestRows calls use for each row of the region, in order.
-func (c *comparison) digestRows(ctx context.Context, use func(*digestedRow) error) error {
-	if len(c.columns.key) > 0 && c.feed.decoder == nil {
+func (c *comparison) digestRows(ctx context.Context, use func(*database.TableRow) error) error {
+	if len(c.columns.key) > 0 && c.decoder == nil {
 		for i := range c.region.parts {
 			if err := c.digestPart(ctx, i, use); err != nil {
 				return pauseAfterDDL(err)
@@ -126,8 +118,8 @@ func (c *comparison) digestRows(ctx context.Context, use func(*digestedRow) erro
 		return nil
 	}
 	d := c.newDigester(c.columns)
-	return c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
-		if c.definition.Key == nil && c.bad != nil && errors.As(c.bad.Err, new(limits.NeedsMemory)) {
+	return c.scan(ctx, c.region, c.columns, func(at database.Place, row []pgoutput.Value) error {
+		if c.table.Key == nil && c.bad != nil && errors.As(c.bad.Err, new(limits.NeedsMemory)) {
 			c.unidentified = c.bad.Err
 		}
 		digested := d.ofRow(at, row, &c.value)
@@ -136,13 +128,13 @@ func (c *comparison) digestRows(ctx context.Context, use func(*digestedRow) erro
 }
 
 // ofRow takes the texts of a row.
-func (d *digester) ofRow(at place, row []pgoutput.Value, room *[]byte) digestedRow {
+func (d *digester) ofRow(at database.Place, row []pgoutput.Value, room *[]byte) database.TableRow {
 	*room = d.columns.appendValue((*room)[:0], row)
-	digested := digestedRow{place: at, values: d.ofTable(*room)}
-	digested.id[0] = reconcile.IdentityOf(digested.values)[0]
+	digested := database.TableRow{Place: at, Values: d.ofTable(*room)}
+	digested.ID[0] = reconcile.IdentityOf(digested.Values)[0]
 	if len(d.columns.key) > 0 {
 		*room = d.columns.appendKey((*room)[:0], row)
-		digested.id = reconcile.IdentityOf(d.hasher.Digest(*room))
+		digested.ID = reconcile.IdentityOf(d.hasher.Digest(*room))
 	}
 	return digested
 }
@@ -151,59 +143,50 @@ func (d *digester) ofRow(at place, row []pgoutput.Value, room *[]byte) digestedR
 type digestChunk struct {
 	digester
 	batchChunk
-	digested []digestedRow
+	digested []database.TableRow
 	err      error
 }
 
 // digestPart is digestRows for a part of a table with a key. Other goroutines make the digests, from column batches.
-func (c *comparison) digestPart(ctx context.Context, part int, use func(*digestedRow) error) error {
+func (c *comparison) digestPart(ctx context.Context, part int, use func(*database.TableRow) error) error {
 	const chunkBytes = 1 << 20
 	fields, last := c.fetched(c.columns), c.region.lastBefore(part)
-	making := ahead.NewPool[*digestChunk]()
-	defer making.Close()
-	filling := &digestChunk{digester: c.newDigester(c.columns)}
-	var spare *digestChunk
-	// advance starts the chunk that fills, and uses the oldest ones until so many are left.
-	advance := func(left int) error {
-		chunk := filling
-		making.Start(0, func() *digestChunk {
-			chunk.err = chunk.digest(c.definition.Name, part, fields)
-			return chunk
-		})
-		for pending, _ := making.Pending(); pending > left; pending-- {
-			spare, _ = making.First()
-			making.Release()
-			if err := spare.each(&last, use); err != nil {
-				return err
-			}
+	chunks := database.NewChunks(func(chunk *digestChunk) error {
+		defer chunk.reset()
+		return chunk.each(&last, use)
+	})
+	defer chunks.Close()
+	start := func() error {
+		if chunks.Filling.columns == nil {
+			chunks.Filling.digester = c.newDigester(c.columns)
 		}
-		filling, spare = spare, nil
-		if filling == nil {
-			filling = &digestChunk{digester: c.newDigester(c.columns)}
-		}
-		filling.reset()
-		return nil
+		return chunks.Start(func(chunk *digestChunk) { chunk.err = chunk.digest(c.table.Name, part, fields) })
 	}
 	err := c.scans.scan(ctx, c.region.parts[part], last, fields, func(rows server.Rows, count int) error {
+		filling := chunks.Filling
 		filling.data = append(filling.data, rows...)
 		filling.rows += count
-		if len(filling.data) < chunkBytes {
+		size := len(filling.data)
+		if size < chunkBytes {
 			return nil
 		}
-		if len(filling.data) > 4*chunkBytes { // large rows go one at a time
-			return advance(0)
+		if err := start(); err != nil || size <= 4*chunkBytes {
+			return err
 		}
-		return advance(min(runtime.GOMAXPROCS(0), 8))
+		return chunks.Flush() // large rows go one at a time
 	})
+	if err == nil {
+		err = start()
+	}
 	if err != nil {
 		return err
 	}
-	return advance(0)
+	return chunks.Flush()
 }
 
 func (c *digestChunk) digest(table string, part int, fields []field) error {
 	c.digested = c.digested[:0]
-	if c.rows >= leastBatchRows && c.digestBatch(part, fields) {
+	if c.rows >= database.LeastBatchRows && c.digestBatch(part, fields) {
 		return nil
 	}
 	var parsed rowChunk
@@ -213,7 +196,7 @@ func (c *digestChunk) digest(table string, part int, fields []field) error {
 		if err := setTexts(row, fields, values, &texts); err != nil {
 			return err
 		}
-		c.digested = append(c.digested, c.ofRow(place{part, id}, row, &room))
+		c.digested = append(c.digested, c.ofRow(database.Place{Part: part, Row: id}, row, &room))
 		return nil
 	})
 }
@@ -223,7 +206,7 @@ func (c *digestChunk) digestBatch(part int, fields []field) bool {
 	m := newBatchMaker(c.columns, fields, c.rows)
 	values := c.shred(m, len(fields)*mostColumnsPerField, func() {
 		for _, id := range m.group.ids {
-			c.digested = append(c.digested, digestedRow{place: place{part, id}})
+			c.digested = append(c.digested, database.TableRow{Place: database.Place{Part: part, Row: id}})
 		}
 	})
 	if values == nil {
@@ -233,7 +216,7 @@ func (c *digestChunk) digestBatch(part int, fields []field) bool {
 	defer values.Release()
 	values.Print(func(i int, value []byte) {
 		row := &c.digested[i]
-		row.id, row.values = reconcile.IdentityOf(c.hasher.Digest(m.keys.Text(i))), c.ofTable(value)
+		row.ID, row.Values = reconcile.IdentityOf(c.hasher.Digest(m.keys.Text(i))), c.ofTable(value)
 	})
 	return true
 }
@@ -242,16 +225,16 @@ func (c *digestChunk) digestBatch(part int, fields []field) bool {
 const mostColumnsPerField = 16
 
 // each calls use for the rows, whose ids must follow the last one, which it updates.
-func (c *digestChunk) each(last *uint64, use func(*digestedRow) error) error {
+func (c *digestChunk) each(last *uint64, use func(*database.TableRow) error) error {
 	if c.err != nil {
 		return c.err
 	}
 	for i := range c.digested {
 		row := &c.digested[i]
-		if row.row <= *last {
+		if row.Row <= *last {
 			return errDisorder
 		}
-		*last = row.row
+		*last = row.Row
 		if err := use(row); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func (f *feed) saveDivergence(ctx context.Context) error {
 		s := &t.loaded
 		switch {
 		case s.cursor == nil || f.progress.isDiverged(s.topic, s.turn()):
-		case f.window.continues(s.cursor) && f.window.divergesFrom(*s):
+		case f.window.continues(s.cursor) && divergesFrom(&f.window, s):
 			f.noteDiverged(s)
 			isNews = true
 		default:
@@ -38,7 +38,7 @@ func (f *feed) saveDivergence(ctx context.Context) error {
 }
 
 // noteDiverged also drops the facts of the topic, which would hide those of the new log.
-func (f *feed) noteDiverged(s *state) {
+func (f *feed) noteDiverged(s *topicState) {
 	s.isDiverged = true
 	f.progress.noteDiverged(s.topic, s.turn())
 	f.progress.forgetFrom(s.topic, 0)
@@ -59,7 +59,7 @@ func (f *feed) noteOthersDiverged(ctx context.Context, takesAll bool) error {
 		case m == nil || m.Topic != other.Topic || m.Postgres == nil:
 			f.progress.forgetFrom(other.Topic, 0)
 		default:
-			f.noteDiverged(&state{topic: m.Topic, cursor: m.Postgres})
+			f.noteDiverged(&topicState{topic: m.Topic, cursor: m.Postgres})
 		}
 	}
 	return ctx.Err()

@@ -60,9 +60,9 @@ func (r *record) setDrop(oid uint32, d tableDrop) {
 }
 
 // checkEarlierDrop returns an error if drop lacks a column that was left out while the table, or one of its partitions, was read under another name.
-func (t *table) checkEarlierDrop(drop []string) error {
+func (t *synced) checkEarlierDrop(drop []string) error {
 	for _, oid := range t.definition.OIDs() {
-		for _, earlier := range t.feed.progress.Drops[oid].ofOtherNames(t.definition.Name) {
+		for _, earlier := range t.session.progress.Drops[oid].ofOtherNames(t.definition.Name) {
 			if err := t.checkCovers(drop, oid, earlier); err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func (t *table) checkEarlierDrop(drop []string) error {
 	return nil
 }
 
-func (t *table) checkCovers(drop []string, oid uint32, earlier tableDrop) error {
+func (t *synced) checkCovers(drop []string, oid uint32, earlier tableDrop) error {
 	d := t.definition
 	for _, number := range earlier.Columns {
 		name := d.NameIn(oid, number)
@@ -92,7 +92,7 @@ func (t *table) checkCovers(drop []string, oid uint32, earlier tableDrop) error 
 }
 
 // saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
-func (f *feed) saveDrops(ctx context.Context) error {
+func (f *session) saveDrops(ctx context.Context) error {
 	if !f.ownsSlot() { // there is no slot, and a record would claim the one that another store creates
 		return nil
 	}
@@ -106,9 +106,9 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	maps.DeleteFunc(f.progress.Drops, func(oid uint32, _ tableDrop) bool { return !isPublished[oid] })
 	maps.DeleteFunc(f.progress.Pending, func(_ string, p pendingDrop) bool { return !isPublished[p.OID] })
 	now, isKept := make(map[uint32]tableDrop), make(map[uint32]bool)
-	for _, t := range f.members {
+	for _, t := range f.sources {
 		t.recordPending()
-		if t.former == nil || t.former.successor == nil {
+		if !t.departure.HasSuccessor() {
 			t.addDrops(now, isKept)
 		}
 	}
@@ -132,7 +132,7 @@ func areEqual[K comparable, V any](a, b map[K]V) bool {
 }
 
 // namesInDrop returns the names that the options have, and those that the topic remembers.
-func (t *table) namesInDrop() []string {
+func (t *synced) namesInDrop() []string {
 	drop := slices.Clone(t.givenDrop)
 	if c := t.loaded.cursor; c != nil {
 		drop = slices.AppendSeq(drop, maps.Keys(c.Dropped))
@@ -141,7 +141,7 @@ func (t *table) namesInDrop() []string {
 }
 
 // remembers reports whether the topic has imported rows with a name in drop.
-func (t *table) remembers(name string) bool {
+func (t *synced) remembers(name string) bool {
 	if t.loaded.cursor == nil {
 		return false
 	}
@@ -150,7 +150,7 @@ func (t *table) remembers(name string) bool {
 }
 
 // recordPending notes the dropped columns that the cursor lacks, also if the table is stopped.
-func (t *table) recordPending() {
+func (t *synced) recordPending() {
 	p := pendingDrop{OID: t.definition.OID, Numbers: make(map[string][]int), Seen: t.pending.Seen}
 	names := t.namesInDrop()
 	if t.loadErr != nil { // it is not known which names the topic remembers
@@ -160,25 +160,25 @@ func (t *table) recordPending() {
 		isCommitted := func(number int) bool { return slices.Contains(t.committedNumbers(name), number) }
 		p.Numbers[name] = slices.DeleteFunc(t.knownNumbers(name), isCommitted)
 		if !slices.Equal(t.knownNumbers(name), t.earlierNumbers(name)) {
-			p.Seen = max(t.feed.window.flushed, t.feed.window.end)
+			p.Seen = max(t.session.window.flushed, t.session.window.end)
 		}
 	}
 	maps.DeleteFunc(p.Numbers, func(_ string, numbers []int) bool { return len(numbers) == 0 })
-	delete(t.feed.progress.Pending, t.Topic)
+	delete(t.session.progress.Pending, t.Topic)
 	if len(p.Numbers) > 0 {
-		t.feed.progress.addPending(t.Topic, p)
+		t.session.progress.addPending(t.Topic, p)
 	}
 }
 
 // addDrops adds the dropped columns of the table and of its partitions to those of other topics. A stopped topic adds only to what it
 // has read itself: its options may be wrong. An entry of another name may be why it is stopped, so that is kept.
-func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
+func (t *synced) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 	drop := t.namesInDrop()
 	isStopped := t.check(drop, drop) != nil
-	hasReadTable := t.feed.progress.Drops[t.definition.OID].Table == t.definition.Name || t.hasCursorOfTable()
+	hasReadTable := t.session.progress.Drops[t.definition.OID].Table == t.definition.Name || t.hasCursorOfTable()
 	for _, oid := range t.definition.OIDs() {
 		d := t.dropOf(oid, drop)
-		if earlier := t.feed.progress.Drops[oid]; isStopped {
+		if earlier := t.session.progress.Drops[oid]; isStopped {
 			if len(earlier.ofOtherNames(d.Table)) > 0 {
 				isKept[oid] = true
 			}
@@ -195,7 +195,7 @@ func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 }
 
 // dropOf returns the dropped columns of the table or of one of its partitions, also those that were renamed.
-func (t *table) dropOf(oid uint32, drop []string) tableDrop {
+func (t *synced) dropOf(oid uint32, drop []string) tableDrop {
 	d := tableDrop{Table: t.definition.Name}
 	for _, name := range drop {
 		for _, known := range t.knownNumbers(name) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 )
 
 // earlyDecoding decodes sections while the stream goes on. Postgres decodes its log on one core, and more slowly than we read it, so this
@@ -49,7 +50,7 @@ func (t *table) decodeEarly(e *earlyDecoding) {
 		return
 	}
 	t.lane.earlyDecoder = decoder
-	t.lane.decodeEarly = func(s *section, buffered framed) { e.start(decoder, s, buffered) }
+	t.lane.decodeEarly = func(s *section, buffered database.Framed) { e.start(decoder, s, buffered) }
 }
 
 // agreesWith reports whether d would have made the same columns as another decoder, which has ended its work.
@@ -68,7 +69,7 @@ func (d *runDecoder) takes(runs []run) bool {
 }
 
 // start never makes the stream wait. buffered is the messages of the section's last chunk, or empty. It is valid during the call.
-func (e *earlyDecoding) start(d *runDecoder, s *section, buffered framed) {
+func (e *earlyDecoding) start(d *runDecoder, s *section, buffered database.Framed) {
 	if s.isLarge() || e.bytes.Load() >= e.mostBytes {
 		return
 	}
@@ -79,8 +80,8 @@ func (e *earlyDecoding) start(d *runDecoder, s *section, buffered framed) {
 	}
 	e.sections = append(e.sections, s)
 	decoded := decodedSection{section: s}
-	if len(s.chunks) == 1 && len(buffered) > 0 {
-		decoded.data = sectionRooms.Get().(*framed)
+	if s.Chunks() == 1 && len(buffered) > 0 {
+		decoded.data = sectionRooms.Get().(*database.Framed)
 		*decoded.data = append((*decoded.data)[:0], buffered...)
 	}
 	e.running.Go(func() {

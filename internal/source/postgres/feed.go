@@ -4,43 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // feed is one cycle of one slot. Read fills it; afterwards its members use it at the same time, and change only themselves.
 type feed struct {
-	target
-	conn     *server.Conn
-	decoder  *server.Decoder
-	started  string // see catalog.Setup
-	identity server.Identity
-	catalog  *catalog.Catalog // is never older than identity
-
-	pass     source.Pass
-	members  []*table
-	progress *progress
-	window   window
-	useless  *server.Slot // the slot as it was when the catalog showed that it cannot be read, or nil
-	retained int64        // bytes of WAL
-	spool    *spool
-	early    *earlyDecoding // nil until a stream begins
-	isCut    bool           // the time was too short to read through the end of the log
-
-	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
-	snapshotErr error
-	copiers     *copiers
-	scansOf     func(*catalog.Table) scans
+	*session
+	members []*table
+	useless *server.Slot // the slot as it was when the catalog showed that it cannot be read, or nil
+	spool   *database.Spool
+	early   *earlyDecoding // nil until a stream begins
+	isCut   bool           // the time was too short to read through the end of the log
 
 	// departed is what Follow has found out of tables that were dropped or renamed.
 	departed struct {
@@ -53,26 +39,44 @@ type feed struct {
 	hasStrangers bool
 }
 
-// openFeed connects, and reads the end of the log and the catalog. It changes nothing.
-func openFeed(ctx context.Context, t target) (*feed, error) {
-	f, err := connect(ctx, t)
+// discoverPublished is Driver.Discover for the tables of a publication.
+func discoverPublished(ctx context.Context, t target, o source.Options, shared *source.Shared) (matches []*source.Match, _ error) {
+	f, err := source.Once(shared, t.group(), func() (*feed, error) { return openFeed(ctx, t) })
 	if err != nil {
 		return nil, err
 	}
+	if f.publication != t.publication {
+		return nil, source.Usagef("another source reads the publication %q through the slot %s; give each publication a {slot} of its own", f.publication, f.slot)
+	}
+	all := slices.Sorted(maps.Keys(f.catalog.Tables))
+	pattern := names.Pattern(t.tables)
+	var siblings []*synced
+	for _, name := range all {
+		if pattern.MatchString(name) {
+			one := f.newTable(t, name == t.tables, o.Format.Drop)
+			one.define(f.catalog.Tables[name])
+			siblings = append(siblings, one.synced)
+			matches = append(matches, &source.Match{Name: name, Options: o, Source: one})
+		}
+	}
+	if len(siblings) == 0 && !names.IsPattern(t.tables) {
+		return nil, source.Missing(fmt.Errorf("the publication %q has no table %s; it has %s", t.publication, t.tables, database.ShortList(all)))
+	}
+	noteUnknownDrops(siblings, o.Format.Drop)
+	return matches, nil
+}
+
+// openFeed connects, and reads the end of the log and the catalog. It changes nothing.
+func openFeed(ctx context.Context, t target) (*feed, error) {
+	s, err := connect(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	f := &feed{session: s, spool: new(database.Spool)}
 	if err := f.inspect(ctx); err != nil {
 		f.Close()
 		return nil, err
 	}
-	return f, nil
-}
-
-func connect(ctx context.Context, t target) (*feed, error) {
-	conn, err := t.address.Connect(ctx)
-	if err != nil {
-		return nil, classify(err)
-	}
-	f := &feed{target: t, conn: conn, decoder: conn.Decoder(), spool: new(spool), copiers: newCopiers()}
-	f.scansOf = func(t *catalog.Table) scans { return &sqlScans{feed: f, table: t} }
 	return f, nil
 }
 
@@ -96,20 +100,16 @@ func (f *feed) inspect(ctx context.Context) error {
 
 // Close ends the connections and frees the spool.
 func (f *feed) Close() {
-	f.conn.Close()
-	f.copiers.close()
-	f.spool.close()
+	f.session.Close()
+	f.spool.Close()
 }
-
-// errSlotMoved says that another cycle has advanced the slot after this one had looked at it.
-var errSlotMoved = fmt.Errorf("%w: another cycle has advanced the replication slot", manifest.ErrConflict)
 
 // Read is that of source.Group.
 func (f *feed) Read(ctx context.Context, pass source.Pass) error {
 	f.pass = pass
 	for _, m := range pass.Members {
 		t := m.Source.(*table)
-		t.Member = m
+		f.join(t.synced, m)
 		f.members = append(f.members, t)
 	}
 	f.addDepartedTypes()
@@ -174,6 +174,9 @@ func (f *feed) loadStore(ctx context.Context, slot server.Slot) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, t := range f.members {
+		t.lane = &lane{table: t.definition}
+	}
 	if err := f.loadTopics(ctx); err != nil || !slot.Exists || f.ownsSlot() {
 		return err
 	}
@@ -187,19 +190,6 @@ func (f *feed) reader(slot server.Slot) reader {
 		r.topics[t.Topic] = true
 	}
 	return r
-}
-
-func (f *feed) loadTopics(ctx context.Context) error {
-	var loading errgroup.Group
-	loading.SetLimit(16)
-	for _, t := range f.members {
-		loading.Go(func() error {
-			t.load(ctx)
-			return nil
-		})
-	}
-	_ = loading.Wait() // a topic that cannot be read fails alone
-	return ctx.Err()
 }
 
 // lacksSnapshot reports whether a member needs a snapshot that was not asked for yet.
@@ -275,9 +265,9 @@ const maxSpoolBytes = 256 << 20
 
 // stream reads the changes of the window into the spool. If they are too many for this cycle, the window ends earlier.
 func (f *feed) stream(ctx context.Context) error {
-	f.spool.close()
+	f.spool.Close()
 	f.early = newEarlyDecoding(f.maxMemory())
-	f.spool.onLarge = f.early.giveUp
+	f.spool.OnLarge = f.early.giveUp
 	r := f.newRouter(ctx)
 	for _, t := range f.members {
 		t.lane = &lane{table: t.definition, record: t.loaded.record(t.definition.OID), from: f.window.end}
@@ -302,7 +292,7 @@ func (f *feed) stream(ctx context.Context) error {
 	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
 		// The time counts from the first question. Before it, the stream repeats what most topics have.
 		until := sync.OnceValue(func() time.Time { return time.Now().Add(time.Until(deadline) / 4) })
-		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until()) }
+		isEnough = func() bool { return f.spool.FileBytes() > maxSpoolBytes || time.Now().After(until()) }
 	}
 	f.isCut = false
 	if err := f.route(ctx, r, f.window.confirmed, isEnough); err != nil {
@@ -380,6 +370,3 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 	}
 	return nil
 }
-
-// canCopy reports whether the snapshot has the tables as they are at the end of the window.
-func (f *feed) canCopy() bool { return f.snapshot != nil && f.snapshot.At == f.window.end }

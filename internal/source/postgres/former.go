@@ -29,25 +29,13 @@ import (
 // A table that is gone can be neither corrected nor copied again. So if its last changes cannot be imported exactly, the topic abandons
 // them: it keeps its last consistent state, records a gap, and is retired.
 type former struct {
-	name    string // that the table had
-	newName string // "" if it was dropped
-	parent  string // the table of which it has become a partition, or ""
+	fate
 
 	left       manifest.LSN // a position after the table has lost its name
 	successor  *table       // the member that has it under its new name, or nil
 	isRecorded bool         // the cursor has this departure and that position
 	isComplete bool         // the topic has all its changes
 	isRetired  bool
-}
-
-func (f *former) note() string {
-	switch {
-	case f.parent != "":
-		return fmt.Sprintf("the table %s has become a partition of %s; the topic keeps its earlier rows", f.name, f.parent)
-	case f.newName == "":
-		return fmt.Sprintf("the table %s was dropped; the topic keeps its last rows", f.name)
-	}
-	return names.RenameNote(f.name, f.newName)
 }
 
 func (t *table) isRetired() bool { return t.former != nil && t.former.isRetired }
@@ -85,7 +73,8 @@ func (f *feed) Follow(ctx context.Context, o source.Options, m *manifest.Manifes
 	if err != nil {
 		return nil, err
 	}
-	t := &table{feed: f, isNamed: !names.IsPattern(options.tables), givenDrop: o.Format.Drop, omitsInherited: options.omitsInherited, former: &former{name: m.Name}}
+	t := f.newTable(options, !names.IsPattern(options.tables), o.Format.Drop)
+	t.former = &former{fate: fate{name: m.Name}}
 	stored := definitionOf(c)
 	switch {
 	case stored != nil:
@@ -240,19 +229,12 @@ func (t *table) settleDeparture() {
 	}
 }
 
-func (s *state) isRetired() bool { return s.definition != nil && s.definition.IsRetired }
+// HasSuccessor is that of departure.
+func (t *table) HasSuccessor() bool { return t.former != nil && t.former.successor != nil }
 
-// isRetiring reports whether all that is left for the topic is the commit that retires it.
-func (t *table) isRetiring() bool {
+// IsRetiring reports whether all that is left for the topic is the commit that retires it.
+func (t *table) IsRetiring() bool {
 	return t.former != nil && (t.former.isComplete || t.whyAbandoned() != "")
-}
-
-// left returns definition.Left, or 0 without a definition.
-func (s *state) left() manifest.LSN {
-	if s.definition == nil {
-		return 0
-	}
-	return s.definition.Left
 }
 
 // isSucceededBy reports whether another topic has had the table later, and goes on where this one ends. The table may have lost that
@@ -276,7 +258,7 @@ func (t *table) whyAbandoned() string {
 	hasRenamedDrop := slices.ContainsFunc(drop, func(name string) bool { return t.newNameOf(name, drop) != "" })
 	hadDrop := slices.ContainsFunc(drop, func(name string) bool { return len(t.knownNumbers(name)) > 0 })
 	switch {
-	case t.feed.window.gapOf(*s) != "":
+	case gapOf(&t.feed.window, s) != "":
 		return "the slot no longer has them"
 	case hasRenamedDrop, t.current.isRemembered && hadDrop && hasChanges:
 		return "they may have a column of drop under another name"
@@ -305,7 +287,7 @@ func (f *feed) checkFormerRoots() error {
 		return nil
 	}
 	for _, t := range f.members {
-		mayBeInWindow := t.current.isRemembered && !t.isRetired() && f.window.gapOf(t.loaded) == ""
+		mayBeInWindow := t.current.isRemembered && !t.isRetired() && gapOf(&f.window, &t.loaded) == ""
 		if mayBeInWindow && slices.ContainsFunc(t.current.PartOIDs, t.hasOutlived) {
 			return fmt.Errorf("%w: the table %s was dropped after a partition was detached from it, and Postgres 14 would crash if it sent a later change "+
 				"of that partition. Drop the slot with %w; the next cycle then repairs all tables",
@@ -316,8 +298,8 @@ func (f *feed) checkFormerRoots() error {
 }
 
 // planToRetire returns the plan that retires a topic with the rows that it has.
-func (t *table) planToRetire(s state) plan {
-	p := plan{next: *s.cursor.Clone(), mustCommit: true, retires: true}
+func (t *table) planToRetire(s topicState) plan {
+	p := plan{basePlan: basePlan{next: *s.cursor.Clone(), mustCommit: true}, retires: true}
 	p.next.Position = s.position()
 	p.next.Table.Notes = []string{t.former.note()}
 	last := t.current.record

@@ -12,7 +12,7 @@ import (
 )
 
 // eachRow calls use for each row of a region, with its message key. Both are valid until a method of the row is called. It fetches the columns of a layout.
-func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layout, use func(key []byte, row *scannedRow) error) error {
+func (r *copier) eachRow(ctx context.Context, from scans, rows region, l *layout, use func(key []byte, row *scannedRow) error) error {
 	fields := r.fetched(l)
 	row := newScannedRow(l, fields)
 	var parsed rowChunk
@@ -30,7 +30,7 @@ func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layo
 	for i, part := range rows.parts {
 		last := rows.lastBefore(i)
 		err := from.scan(ctx, part, last, fields, func(data server.Rows, _ int) error {
-			if err := parsed.load(r.definition.Name, data, fields, &last); err != nil {
+			if err := parsed.load(r.table.Name, data, fields, &last); err != nil {
 				return err
 			}
 			for index := range parsed.ids {
@@ -48,14 +48,14 @@ func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layo
 }
 
 // checkGivenKey returns an error unless each row has a key of its own. It comes before any row is added, since one would replace another.
-func (r *importer) checkGivenKey(ctx context.Context) error {
-	if !r.definition.HasGivenKey {
+func (r *copier) checkGivenKey(ctx context.Context) error {
+	if !r.table.HasGivenKey {
 		return nil
 	}
-	sorter, hasher := r.newSorter(), r.run.Topic().Hasher()
+	sorter, hasher := r.NewSorter(), r.Run.Topic().Hasher()
 	defer sorter.Close()
 	var number uint64
-	err := r.eachRow(ctx, r.scans, region{parts: r.definition.Parts}, r.layout, func(key []byte, _ *scannedRow) error {
+	err := r.eachRow(ctx, r.scans, region{parts: r.table.Parts}, r.layout, func(key []byte, _ *scannedRow) error {
 		id := reconcile.IdentityOf(hasher.Digest(key))
 		number++
 		return sorter.Add(spill.Key{id[0], id[1], number}, nil)
@@ -78,12 +78,12 @@ func (r *importer) checkGivenKey(ctx context.Context) error {
 }
 
 // errNoKey names no value, because an erasure does not reach the stored errors.
-func (r *importer) errNoKey(fault string) error {
+func (r *copier) errNoKey(fault string) error {
 	var quoted []string
-	for _, name := range r.definition.Key {
+	for _, name := range r.table.Key {
 		quoted = append(quoted, server.Quote(name))
 	}
 	columns := strings.Join(quoted, ", ")
-	return source.Usagef("the key (%s) of %s %s, so nothing of it was imported", strings.Join(r.definition.Key, ", "), r.definition.Name, fault).
-		WithHint("choose another {key}, or find the rows with: SELECT %s FROM %s GROUP BY %[1]s HAVING count(*) > 1 OR num_nulls(%[1]s) > 0;", columns, r.definition.SQLName)
+	return source.Usagef("the key (%s) of %s %s, so nothing of it was imported", strings.Join(r.table.Key, ", "), r.table.Name, fault).
+		WithHint("choose another {key}, or find the rows with: SELECT %s FROM %s GROUP BY %[1]s HAVING count(*) > 1 OR num_nulls(%[1]s) > 0;", columns, r.table.SQLName)
 }

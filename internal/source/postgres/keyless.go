@@ -2,55 +2,16 @@ package postgres
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// A table without a key can have equal rows, which are called twins here. The key of such a row is the digest of its values, followed by
-// where it was first read. A delete tells the whole old row, and removes any one of its twins.
-
-func (r *importer) digestOf(l *layout, value []byte) segments.Digest {
-	return r.run.Topic().Hasher().Digest(l.essence(value))
-}
-
-// appendRowKey adds the key of a row that was read at a position of the log. The numbers tell apart the rows of one position.
-func appendRowKey(dst []byte, values segments.Digest, at manifest.LSN, numbers ...uint64) []byte {
-	dst = hex.AppendEncode(dst, values[:])
-	dst = append(dst, '-')
-	dst = strconv.AppendUint(dst, uint64(at), 16)
-	for _, n := range numbers {
-		dst = append(dst, '.')
-		dst = strconv.AppendUint(dst, n, 16)
-	}
-	return dst
-}
-
-// DigestInKey returns the digest with which a key begins, or false if it has none.
-func DigestInKey(key []byte) (d segments.Digest, ok bool) {
-	if len(key) <= 2*len(d) || key[2*len(d)] != '-' {
-		return d, false
-	}
-	_, err := hex.Decode(d[:], key[:2*len(d)])
-	return d, err == nil
-}
-
-// partInKey returns the OID of the part from which a row was copied or streamed, or false if its key does not have it.
-func partInKey(key []byte) (oid uint32, ok bool) {
-	numbers := strings.Split(string(key), ".")
-	if len(numbers) < 3 {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(numbers[1], 16, 32)
-	return uint32(n), err == nil
-}
+// A table without a key can have equal rows, which are called twins. A delete tells the whole old row, and removes any one of its twins.
 
 // twins has the keys of the rows that the changes of an import delete, by their digests.
 type twins map[segments.Digest][]string
@@ -80,11 +41,11 @@ func (r *importer) findTwins(ctx context.Context) (twins, error) {
 		return nil, err
 	}
 	isDeleted := make(map[string]bool)
-	for m, err := range source.Read(ctx, r.run.Topic(), storedView(false)) {
+	for m, err := range source.Read(ctx, r.Run.Topic(), database.StoredView(false)) {
 		if err != nil {
 			return nil, err
 		}
-		digest, hasDigest := DigestInKey(m.Key)
+		digest, hasDigest := database.DigestInKey(m.Key)
 		if keys, isWanted := found[digest]; hasDigest && isWanted {
 			if _, isKnown := isDeleted[string(m.Key)]; !isKnown {
 				found[digest] = append(keys, string(m.Key))
@@ -126,7 +87,7 @@ func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error
 		const noRowID = 0 // so the key differs from those of copied rows
 		r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.Table), noRowID, uint64(c.number))
 	}
-	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins && r.whyBad() == nil {
+	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins && r.whyRowIsBad() == nil {
 		known[digest] = append(keys, string(r.key))
 	}
 	return r.addRow(ctx, nil)
@@ -144,7 +105,7 @@ func (r *importer) deleteTwin(ctx context.Context, c *change, known twins) error
 		return nil
 	}
 	known[digest] = keys[:len(keys)-1]
-	return r.add(ctx, []byte(keys[len(keys)-1]), nil, nil)
+	return r.Add(ctx, []byte(keys[len(keys)-1]), nil, nil)
 }
 
 // sweepLater leaves a change to the comparison of all rows with which a copy of such a table ends.

@@ -5,15 +5,13 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
-	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
-	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
-// layout makes the key and the value of a message from the columns of a row. A value is a JSON object with the columns in the order of
-// the table. A key is spelled as that of a file: the bare value of its one column, or an object with several in order of name.
+// layout makes the key and the value of a message from the columns of a row. Package database says how they are spelled.
 type layout struct {
 	fields []field
 	key    []field // empty: the rows have no key
@@ -42,8 +40,7 @@ type field struct {
 }
 
 func newField(name string, typ pgtype.Type, at int) field {
-	member := jsonvalue.AppendText([]byte(","), name)
-	return field{name: name, member: append(member, ':'), typ: typ, at: at}
+	return field{name: name, member: database.Member(name), typ: typ, at: at}
 }
 
 // newLayout returns the layout of rows with some columns. The dropped ones are left out of values.
@@ -70,78 +67,6 @@ func layoutOfColumns(t *catalog.Table, takes func(name string) bool) *layout {
 	return newLayout(all, t.Key, nil)
 }
 
-// layoutOfRelation returns the layout of the changes that follow a Relation message. These can be older than the table's definition.
-// was is what the topic remembers of the table, or nil.
-func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, was *catalog.Record, types pgtype.Definitions, drop []string) *layout {
-	place := make(map[string]int, len(t.Columns))
-	for i, c := range t.Columns {
-		place[c.Name] = i
-	}
-	var all []field
-	var names []string
-	fits := true
-	for at, c := range m.Columns {
-		i, isKnown := place[c.Name]
-		fits = fits && isKnown && i < len(m.Columns) && types.Family(t.Columns[i].TypeOID) == types.Family(c.Type)
-		all = append(all, newField(c.Name, types.Of(c.Type, c.Modifier, 0), at))
-		all[at].typeOID = c.Type
-		names = append(names, c.Name)
-	}
-	if fits { // a partition can have its columns in another order
-		slices.SortFunc(all, func(a, b field) int { return place[a.name] - place[b.name] })
-	}
-	numbers := t.NumbersOf(m.Table, names, was)
-	key, isTableKey := keyOfChanges(m, numbers, t, was)
-	if slices.ContainsFunc(key, func(name string) bool { return slices.Contains(drop, name) }) {
-		key, isTableKey = nil, false
-	}
-	l := newLayout(all, key, drop)
-	l.hasTableKey = isTableKey
-	isOtherIdentity := func(c pgoutput.Column) bool { return c.IsIdentity != slices.Contains(key, c.Name) }
-	l.isKeyUnique = isTableKey && !m.HasFullIdentity && !slices.ContainsFunc(m.Columns, isOtherIdentity)
-	l.fits = fits && isTableKey && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
-	for at, name := range names {
-		if now := t.NameOf(numbers[at]); now != name {
-			l.misnamed = append(l.misnamed, name, now)
-		}
-	}
-	return l
-}
-
-// keyOfChanges returns the names that the columns of the table's key have in a Relation message, whose columns have some numbers.
-// If the changes do not tell that key, it returns the key that they had, or nil.
-func keyOfChanges(m *pgoutput.Message, numbers []int, t *catalog.Table, was *catalog.Record) (key []string, isTableKey bool) {
-	if t.Key == nil {
-		return nil, true
-	}
-	var identity []string
-	for _, c := range m.Columns {
-		if c.IsIdentity {
-			identity = append(identity, c.Name)
-		}
-	}
-	namesOfKey := func(key []int) (names []string) {
-		for _, number := range key {
-			at := slices.Index(numbers, number)
-			if at < 0 {
-				return nil
-			}
-			names = append(names, m.Columns[at].Name)
-		}
-		slices.Sort(names)
-		return names
-	}
-	hasOnlyInserts := len(identity) == 0
-	if key = namesOfKey(t.KeyNumbers()); key != nil && (hasOnlyInserts || catalog.ContainsAll(identity, key)) {
-		return key, true
-	}
-	if m.HasFullIdentity {
-		return namesOfKey(was.KeyNumbers()), false
-	}
-	slices.Sort(identity)
-	return identity, false
-}
-
 // appendValue adds the object of a row. Unsent columns are left out.
 func (l *layout) appendValue(dst []byte, row []pgoutput.Value) []byte {
 	return appendObject(dst, l.fields, row)
@@ -155,16 +80,7 @@ func appendObject(dst []byte, fields []field, row []pgoutput.Value) []byte {
 			dst = f.typ.AppendJSON(dst, row[f.at].Text)
 		}
 	}
-	return closeObject(dst, from)
-}
-
-// closeObject makes an object of the members from an offset on, each of which begins with a comma.
-func closeObject(dst []byte, from int) []byte {
-	if len(dst) == from {
-		return append(dst, "{}"...)
-	}
-	dst[from] = '{' // in place of the first comma
-	return append(dst, '}')
+	return database.CloseObject(dst, from)
 }
 
 // keyAmong returns those of the fields of a scan that make the key.
@@ -194,14 +110,10 @@ func (l *layout) appendKey(dst []byte, row []pgoutput.Value) []byte {
 				dst = f.typ.AppendKey(append(dst, f.member...), row[f.at].Text)
 			}
 		}
-		return closeObject(dst, from)
+		return database.CloseObject(dst, from)
 	}
 	dst = l.key[0].typ.AppendKey(dst, row[l.key[0].at].Text)
-	if dst[from] != '"' {
-		return dst
-	}
-	var room []byte
-	return append(dst[:from], jsonscan.Unquote(&room, dst[from:])...)
+	return database.BareKey(dst, from)
 }
 
 // unsent returns the fields that a row lacks.

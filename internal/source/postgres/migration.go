@@ -22,7 +22,7 @@ type definition struct {
 	// Digests is one of the digests that it was stored with. Release 0.4.0 changes those, and leaves the definition as it is.
 	Digests string `json:"digests"`
 
-	// Left is the end of the log when the table was first found dropped or renamed, or 0. See former.go.
+	// Left is the end of the log when the table was first found dropped or renamed, or 0. See package logical.
 	Left        manifest.LSN `json:"left,omitzero"`
 	IsRetired   bool         `json:"retired,omitzero"`   // the topic needs no more changes
 	IsAbandoned bool         `json:"abandoned,omitzero"` // it is retired without its last changes
@@ -48,8 +48,18 @@ func definitionOf(c *manifest.Postgres) *definition {
 	return &d
 }
 
+func (s *topicState) isRetired() bool { return s.definition != nil && s.definition.IsRetired }
+
+// left returns definition.Left, or 0 without a definition.
+func (s *topicState) left() manifest.LSN {
+	if s.definition == nil {
+		return 0
+	}
+	return s.definition.Left
+}
+
 // record returns what the topic remembers of the table with an OID, or nil.
-func (s *state) record(oid uint32) *catalog.Record {
+func (s *topicState) record(oid uint32) *catalog.Record {
 	if s.definition == nil || s.definition.IsAbandoned || s.cursor.Table.OID != oid {
 		return nil
 	}
@@ -65,7 +75,7 @@ type carried struct {
 }
 
 // carryOver returns the table of a state's cursor, with the digests of now where the difference is harmless.
-func carryOver(s *state, now *fingerprint) carried {
+func carryOver(s *topicState, now *fingerprint) carried {
 	was := carried{PostgresTable: s.cursor.Clone().Table}
 	if was.OID != now.OID || now.isRemembered {
 		return was
@@ -92,7 +102,7 @@ func carryOver(s *state, now *fingerprint) carried {
 }
 
 // carryParts gives the cursor the IDs of the parts whose rows the topic has, or gets from the stream.
-func (was *carried) carryParts(s *state, now *fingerprint) {
+func (was *carried) carryParts(s *topicState, now *fingerprint) {
 	if s.cursor.Copy.IsActive { // the copy goes by the ids of rows, which a new file changes
 		return
 	}
@@ -100,7 +110,7 @@ func (was *carried) carryParts(s *state, now *fingerprint) {
 	needsNoTruncates := now.definition.KeepsDeletedRows()
 	isExplained := func(part catalog.Part) bool {
 		missesNoInsert := now.definition.SendsOnlyInserts() && !now.definition.MayHaveBeenUnlogged()
-		if s.evidence.streamed[part.OID] || missesNoInsert {
+		if s.streamed[part.OID] || missesNoInsert {
 			return true
 		}
 		return m.Was != nil && m.KeepsRows(part) && (now.definition.SendsTruncates() || needsNoTruncates)
@@ -113,7 +123,7 @@ func (was *carried) carryParts(s *state, now *fingerprint) {
 		i, isKnown := at[catalog.AttachmentOf(part.ID)]
 		if isKnown && isExplained(part) {
 			was.Parts[i] = part.ID
-		} else if !isKnown && s.evidence.streamed[part.OID] {
+		} else if !isKnown && s.streamed[part.OID] {
 			was.Parts = append(was.Parts, part.ID)
 		}
 	}
@@ -121,7 +131,7 @@ func (was *carried) carryParts(s *state, now *fingerprint) {
 }
 
 // carryColumns is for a table that no ALTER TABLE has rewritten.
-func (was *carried) carryColumns(m catalog.Migration, s *state) {
+func (was *carried) carryColumns(m catalog.Migration, s *topicState) {
 	// The rest of a cut window can still show that columns have had each other's names, or rows each other's keys.
 	hasUniqueKey := m.KeepsKeyIndex() || !s.mayShareKeys
 	trustsNames := !s.isCut && hasUniqueKey

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -32,7 +33,7 @@ func (s *keySum) add(key segments.Digest) {
 
 // newColumnRepair is such a repair.
 type newColumnRepair struct {
-	*importer
+	*copier
 	digester
 	migrated      []field
 	recent        map[segments.Digest]recentRow
@@ -40,13 +41,13 @@ type newColumnRepair struct {
 }
 
 // copyNewColumns adds the differing rows of the whole table for as long as it can tell them in this way, and advances the cursor.
-func (r *importer) copyNewColumns(ctx context.Context) error {
+func (r *copier) copyNewColumns(ctx context.Context) error {
 	job := &r.cursor.Copy
-	n := newColumnRepair{importer: r, digester: r.newDigester(r.layout), recent: make(map[segments.Digest]recentRow)}
+	n := newColumnRepair{copier: r, digester: r.newDigester(r.layout), recent: make(map[segments.Digest]recentRow)}
 	n.migrated = slices.DeleteFunc(slices.Clone(r.layout.fields), func(f field) bool { return !slices.Contains(job.Migrated, f.name) })
 	// These have to know whether the topic has a row at all, or how it differs.
-	needsMore := r.audit.kept != nil || r.start.ErasedIn != 0 || r.state.keepsFirst || slices.Contains(r.definition.Unpublished, "update")
-	if len(n.migrated) == 0 || needsMore || r.feed.decoder != nil {
+	needsMore := r.audit.kept != nil || r.Start.ErasedIn != 0 || r.keepsFirst() || slices.Contains(r.table.Unpublished, "update")
+	if len(n.migrated) == 0 || needsMore || r.decoder != nil {
 		return nil
 	}
 	err := n.readTopic(ctx)
@@ -68,10 +69,10 @@ func (r *importer) copyNewColumns(ctx context.Context) error {
 
 // readTopic returns errEnough if a compacted row has a migrated column, or if too many rows are not compacted.
 func (n *newColumnRepair) readTopic(ctx context.Context) error {
-	if err := n.run.CommitSoFar(ctx); err != nil {
+	if err := n.Run.CommitSoFar(ctx); err != nil {
 		return err
 	}
-	reader, err := readerlib.Open(ctx, n.run.Topic(), storedView(true))
+	reader, err := readerlib.Open(ctx, n.Run.Topic(), database.StoredView(true))
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (n *newColumnRepair) readRecent(ctx context.Context, reader *readerlib.Read
 		if err != nil {
 			return err
 		}
-		if int64(len(n.recent))*rowBytes > reconcile.SorterBytes(n.to.Env.MaxMemory) {
+		if int64(len(n.recent))*rowBytes > reconcile.SorterBytes(n.To.Env.MaxMemory) {
 			return errEnough
 		}
 		if m.Key != nil {

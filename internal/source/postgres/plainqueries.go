@@ -2,15 +2,14 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // A scan reads the storage of each part, by the ids of its rows. An extension or a policy can make that differ from what SELECT * shows.
@@ -32,7 +31,7 @@ func (s *sqlScans) usePolicies(ctx context.Context) error {
 	})
 	hasCondition := strings.Contains(plan.String(), ` Cond":`) || strings.Contains(plan.String(), `Filter":`)
 	if err == nil && hasCondition && len(s.table.Parts) > 0 { // without partitions, the condition is false
-		return errPaused
+		return database.ErrPaused
 	}
 	return pauseAfterDDL(err)
 }
@@ -49,17 +48,6 @@ func (s *sqlScans) checkEmpty(ctx context.Context, part catalog.Part) error {
 			WithHint("read a view of it with {method select} and {key}")
 	}
 	return err
-}
-
-// CountRows is that of source.Counter.
-func (t *table) CountRows(ctx context.Context) (int64, error) {
-	s := &sqlScans{feed: t.feed, table: t.definition}
-	defer s.release()
-	n, err := s.countAll(ctx, t.omitsInherited)
-	if errors.Is(pauseAfterDDL(err), errPaused) {
-		return 0, fmt.Errorf("%w: %s was altered while it was counted", manifest.ErrConflict, t.definition.SQLName)
-	}
-	return n, classify(err)
 }
 
 // countAll names the table as a user would, so it also counts rows that the scans have left out.
@@ -97,7 +85,7 @@ func (s *sqlScans) countAll(ctx context.Context, omitsInherited bool) (n int64, 
 		"where isleaf and relid not in (select inhrelid from pg_inherits where inhdetachpending)", fmt.Sprint(s.table.OID))
 	isNew := func(l leaf) bool { return !s.table.HasPart(l.OID) }
 	if err == nil && (len(leaves) < len(s.table.Parts) || slices.ContainsFunc(leaves, isNew)) {
-		return 0, errPaused
+		return 0, database.ErrPaused
 	}
 	return n, err
 }

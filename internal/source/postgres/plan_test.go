@@ -73,7 +73,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 			fingerprint{PostgresTable: table, definition: &catalog.Table{}, shapeOf: func(int) string { return "s" }},
 		}
 		c.change(&f)
-		p := f.plan(f.state, f.table)
+		p := planOf(&f.window, f.state, f.table)
 		if got := describe(p); got != c.want || !strings.Contains(p.gap, c.gap) || (p.gap == "") != (c.gap == "") {
 			t.Errorf("%s: got %q and the gap %q, want %q and %q", name, got, p.gap, c.want, c.gap)
 		}

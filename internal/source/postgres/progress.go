@@ -72,6 +72,12 @@ type fact struct {
 	Through manifest.LSN            `json:"through"`
 }
 
+// proofNeed is what a record keeps of such a topic.
+type proofNeed struct {
+	Turn int64        `json:"turn"` // of its cursor; 0 until a cycle has read that
+	From manifest.LSN `json:"from"` // where the slot was after the restart
+}
+
 const maxRecordBytes = 64 << 20
 
 // reader is what a cycle knows of the slot that it reads.
@@ -103,6 +109,9 @@ func (me reader) owns(r *record) bool {
 func (me reader) mayOwn(r *record) bool {
 	return me.slot.Exists && r.Address == me.address
 }
+
+// errSlotMoved says that another cycle has advanced the slot after this one had looked at it.
+var errSlotMoved = fmt.Errorf("%w: another cycle has advanced the replication slot", manifest.ErrConflict)
 
 func loadProgress(ctx context.Context, store objstore.Store, system, slot string, me reader) (*progress, error) {
 	for try := 1; ; try++ {
@@ -208,6 +217,22 @@ func (r *record) noteDiverged(topic manifest.TopicID, turn int64) {
 		r.Diverged = make(map[manifest.TopicID]int64)
 	}
 	r.Diverged[topic] = max(r.Diverged[topic], turn)
+}
+
+// addProofNeed keeps the more careful values if the topic has a need already.
+func (r *record) addProofNeed(topic manifest.TopicID, need proofNeed) {
+	if r.Unproven == nil {
+		r.Unproven = make(map[manifest.TopicID]proofNeed)
+	}
+	known, isNoted := r.Unproven[topic]
+	switch {
+	case !isNoted:
+		r.Unproven[topic] = need
+	case known.Turn == 0 || need.Turn == 0:
+		r.Unproven[topic] = proofNeed{From: min(known.From, need.From)}
+	default:
+		r.Unproven[topic] = proofNeed{max(known.Turn, need.Turn), min(known.From, need.From)}
+	}
 }
 
 func (r *record) isDiverged(topic manifest.TopicID, turn int64) bool {

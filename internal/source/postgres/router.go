@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
@@ -21,7 +22,7 @@ type lane struct {
 	from   manifest.LSN    // the topic has the transactions that commit before it
 
 	// queue has the changes, each behind the Begin of its transaction and the Relation that describes it. It is nil without any.
-	queue          *queue
+	queue          *database.Queue
 	changes, bytes int64
 	first, last    manifest.PostgresCommit // of the queue
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
@@ -32,7 +33,8 @@ type lane struct {
 	open        *section
 
 	// These are nil unless sections are decoded while they arrive; see early.go.
-	decodeEarly  func(s *section, buffered framed)
+	sectionBytes int // if it is less than the constant; 0 otherwise
+	decodeEarly  func(s *section, buffered database.Framed)
 	earlyDecoder *runDecoder
 
 	// misfit is the last transaction that shows what the catalog no longer does, or 0: other columns or another key, a partition that has come
@@ -91,7 +93,7 @@ func (l *lane) noteFormerLabels(rel *relation, m *pgoutput.Message, by pgoutput.
 
 // router divides a stream among the lanes of its tables.
 type router struct {
-	spool *spool
+	spool *database.Spool
 	types pgtype.Definitions
 
 	decodeNames func(*pgoutput.Message) error // may be nil
@@ -113,7 +115,7 @@ type router struct {
 	message   pgoutput.Message
 }
 
-func newRouter(s *spool, types pgtype.Definitions) *router {
+func newRouter(s *database.Spool, types pgtype.Definitions) *router {
 	return &router{
 		spool: s, types: types, relations: make(map[uint32]*relation),
 		lanes: make(map[uint32][]*lane), watching: make(map[uint32][]*lane), unseen: make(map[uint32][]*lane),
@@ -297,7 +299,7 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 		l.before = r.commit
 		return false, nil
 	case l.queue == nil:
-		l.queue, l.first = r.spool.newQueue(), r.commit
+		l.queue, l.first = r.spool.NewQueue(), r.commit
 		l.described, l.misnamed = make(map[uint32]*relation), make(map[string]bool)
 		l.relabeled = make(map[string]bool)
 	case l.last == r.commit:

@@ -7,6 +7,7 @@ import (
 
 	input "github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
@@ -99,7 +100,7 @@ func (d *runDecoder) layoutOf(message []byte) *layout {
 }
 
 // decode returns the runs of a section with some relations and messages.
-func (d *runDecoder) decode(relations map[uint32]*relation, data framed) (runs []run) {
+func (d *runDecoder) decode(relations map[uint32]*relation, data database.Framed) (runs []run) {
 	room := runRooms.Get().(*runRoom)
 	defer runRooms.Put(room)
 	p := sectionParser{runDecoder: d, runRoom: room, before: relations, current: make(map[uint32]*layout)}
@@ -141,12 +142,12 @@ var runRooms = sync.Pool{New: func() any { return new(runRoom) }}
 
 // lookAhead returns the zero run if data begins with enough plain changes for a batch. Otherwise it returns these changes and the message
 // that ends them.
-func (p *sectionParser) lookAhead(data framed) run {
+func (p *sectionParser) lookAhead(data database.Framed) run {
 	leastBytes := int(min(p.batching.Setting, p.batching.MostBytes) / 4)
 	rest, count, nameBytes := data, 0, 0
 	for len(rest) > 0 {
 		var message []byte
-		message, rest = rest.cut()
+		message, rest = rest.Cut()
 		size := len(data) - len(rest)
 		switch pgoutput.Kind(message[0]) {
 		case pgoutput.Begin:
@@ -163,7 +164,7 @@ func (p *sectionParser) lookAhead(data framed) run {
 		if p.change.Kind != pgoutput.Delete {
 			nameBytes += p.change.layout.nameBytes
 		}
-		if count == leastBatchRows || size+nameBytes >= leastBytes {
+		if count == database.LeastBatchRows || size+nameBytes >= leastBytes {
 			return run{}
 		}
 	}
@@ -218,15 +219,15 @@ func (p *sectionParser) parse(message []byte) input.Reason {
 
 // build returns the run of the plain changes with which data begins, as far as they belong into one batch. The values are made as JSON, by
 // the code that makes those of single changes. Postgres sends them as text, so most of that is copying.
-func (p *sectionParser) build(data framed) run {
+func (p *sectionParser) build(data database.Framed) run {
 	rowBytes := (&segments.Message{Producer: segments.Some(primarykey.Deleter)}).Bytes()
-	r := run{keys: shred.Array{Offsets: make([]int32, 1, leastBatchRows), Data: make([]byte, 0, 8*leastBatchRows)}}
+	r := run{keys: shred.Array{Offsets: make([]int32, 1, database.LeastBatchRows), Data: make([]byte, 0, 8*database.LeastBatchRows)}}
 	p.text, p.spans = p.text[:0], p.spans[:0]
 	fullBytes := p.batching.MostBytes / 3 * 2
 	var begin []byte // that has come after the last row
 	for rest := data; len(rest) > 0; {
 		var message []byte
-		message, rest = rest.cut()
+		message, rest = rest.Cut()
 		if pgoutput.Kind(message[0]) == pgoutput.Begin {
 			begin = message
 			continue

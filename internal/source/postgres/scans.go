@@ -9,13 +9,14 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
 
 // scans reads one table in the snapshot of a cycle. Copies and repairs know the database only through it. Values are text in the
-// encoding of the database, and nil for null. If DDL has overtaken the snapshot, the error is errPaused, or one that pauseAfterDDL knows.
+// encoding of the database, and nil for null. If DDL has overtaken the snapshot, the error is database.ErrPaused, or one that pauseAfterDDL knows.
 type scans interface {
 	// scan calls use with the rows of a part after an id, in the order of their ids. They are valid during the call. Each has the
 	// fields and then its id; see rowChunk.
@@ -38,18 +39,26 @@ type scans interface {
 
 // sqlScans is the scans of a server.
 type sqlScans struct {
-	feed  *feed
-	table *catalog.Table
+	table    *catalog.Table
+	copiers  *copiers
+	holder   *server.Conn     // that has exported the snapshot
+	snapshot *server.Snapshot // nil: the current state
+	isUTF8   bool
 
 	conn              *server.Conn // nil until it is needed
 	hasCheckedColumns bool         // on conn, for the whole table
+}
+
+// scansOf returns the scans of a table in a snapshot that holder has exported, or of its current state if s is nil.
+func (c *copiers) scansOf(table *catalog.Table, holder *server.Conn, s *server.Snapshot) *sqlScans {
+	return &sqlScans{table: table, copiers: c, holder: holder, snapshot: s, isUTF8: holder.Decoder() == nil}
 }
 
 func (s *sqlScans) enter(ctx context.Context) (err error) {
 	if s.conn != nil {
 		return nil
 	}
-	s.conn, err = s.feed.copiers.enter(ctx, s.feed.conn, s.feed.snapshot)
+	s.conn, err = s.copiers.enter(ctx, s.holder, s.snapshot)
 	if err == nil && (s.table.UsesPolicies || s.table.IsComputed) {
 		err = s.usePolicies(ctx)
 	}
@@ -61,7 +70,7 @@ func (s *sqlScans) enter(ctx context.Context) (err error) {
 
 func (s *sqlScans) release() {
 	if s.conn != nil {
-		s.feed.copiers.leave(s.conn)
+		s.copiers.leave(s.conn)
 		s.conn, s.hasCheckedColumns = nil, false
 	}
 }
@@ -104,7 +113,7 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 	return s.checkLocked(ctx)
 }
 
-// checkLocked returns errPaused if a table that the transaction has read was created, truncated or rewritten after the snapshot. Only
+// checkLocked returns database.ErrPaused if a table that the transaction has read was created, truncated or rewritten after the snapshot. Only
 // the locks tell which tables a view has read.
 func (s *sqlScans) checkLocked(ctx context.Context) error {
 	overtaken, err := server.Select[struct{}](ctx, s.conn, `
@@ -112,7 +121,7 @@ func (s *sqlScans) checkLocked(ctx context.Context) error {
 		where pid = pg_backend_pid() and locktype = 'relation' and relation >= 16384
 			and (c.oid is null or (relkind in ('r', 'm') and relfilenode <> pg_relation_filenode(relation)))`)
 	if len(overtaken) > 0 {
-		return errPaused
+		return database.ErrPaused
 	}
 	return err
 }
@@ -140,7 +149,7 @@ func (s *sqlScans) count(ctx context.Context, part catalog.Part, isCandidate, is
 
 type rowCount struct{ all, candidates, new int64 }
 
-func (s *sqlScans) sendsBinary() bool { return s.feed.decoder == nil }
+func (s *sqlScans) sendsBinary() bool { return s.isUTF8 }
 
 func (s *sqlScans) hasRows(ctx context.Context, part catalog.Part) (hasRows bool, _ error) {
 	query, err := s.beginScan(ctx, part, 0, "")
@@ -204,7 +213,7 @@ func (s *sqlScans) mayHold(ctx context.Context, parts []uint32, keys [][]byte) (
 }
 
 // beginScan returns the query for the rows of a part after an id. Some statements, such as TRUNCATE and a rewrite, make a table look
-// empty to older snapshots, and others give a name to another column. So it locks the part against them, and returns errPaused if one
+// empty to older snapshots, and others give a name to another column. So it locks the part against them, and returns database.ErrPaused if one
 // has come first.
 func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint64, columns string) (query string, _ error) {
 	if err := s.enter(ctx); err != nil {
@@ -239,7 +248,7 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 		return "", err
 	}
 	if !checks[0].IsSame {
-		return "", errPaused
+		return "", database.ErrPaused
 	}
 	query = fmt.Sprintf("select %sctid from %s where (%s) and tableoid = %d", columns, part.From, part.Filter, part.OID)
 	if after > 0 {

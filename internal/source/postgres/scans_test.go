@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -39,7 +40,7 @@ func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []fi
 		}
 		h.pausesAfter--
 		if h.pausesAfter == 0 {
-			return errPaused
+			return database.ErrPaused
 		}
 		var values [][]byte
 		for _, f := range fields {
@@ -153,12 +154,13 @@ func (r *replicator) cycle(changes []any, isLost bool) int64 {
 	if isLost {
 		w.confirmed, w.isNewSlot, s = r.at+60, true, script{w.end}
 	}
-	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: w, snapshot: &server.Snapshot{At: w.end}}
-	f.scansOf = func(*catalog.Table) scans { return r.heap }
-	one := &table{feed: f, lane: &lane{table: definition, from: w.confirmed}}
+	f := feedWithoutServer(w, r.heap)
+	f.snapshot = &server.Snapshot{At: w.end}
+	one := f.newTable(target{}, false, nil)
+	one.lane = &lane{table: definition, from: w.confirmed}
 	one.define(definition)
-	router := newRouter(new(spool), nil)
-	defer router.spool.close()
+	router := newRouter(new(database.Spool), nil)
+	defer router.spool.Close()
 	var err error
 	one.loaded, err = stateOf(r.Context(), r.latest(), f.progress)
 	r.ok(err)

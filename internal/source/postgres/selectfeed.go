@@ -8,15 +8,16 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-// selectFeed is the source.Group of the method select. It is a feed without a slot: its stream is empty, and it always has a snapshot.
+// selectFeed is the source.Group of the method select. All its tables are read in one snapshot.
 type selectFeed struct {
-	*feed
+	*session
 	point server.Point // after Read
 }
 
@@ -33,24 +34,21 @@ func discoverSelectable(ctx context.Context, t target, o source.Options, shared 
 	o.Format.Key = "" // the cursor knows the key, as it knows a primary key
 	all := slices.Sorted(maps.Keys(f.catalog.Tables))
 	pattern := names.Pattern(t.tables)
-	var siblings []*table
+	var siblings []*synced
 	for _, name := range all {
 		definition, isNamed := f.catalog.Tables[name], name == t.tables
 		if !pattern.MatchString(name) || (definition.IsView && key == nil && !isNamed) {
 			continue
 		}
-		one := &selectedTable{table: &table{feed: f.feed, isNamed: isNamed, givenDrop: o.Format.Drop, omitsInherited: t.omitsInherited}, group: f, givenKey: key}
+		one := &selectedTable{synced: f.newSynced(t, isNamed, o.Format.Drop), group: f, givenKey: key}
 		one.define(definition.With(key, o.Format.Drop))
-		siblings = append(siblings, one.table)
+		siblings = append(siblings, one.synced)
 		matches = append(matches, &source.Match{Name: name, Options: o, Source: one})
 	}
 	if len(matches) == 0 && !names.IsPattern(t.tables) {
-		return nil, source.Missing(fmt.Errorf("the database has no table %s; it has %s", t.tables, shortList(all)))
+		return nil, source.Missing(fmt.Errorf("the database has no table %s; it has %s", t.tables, database.ShortList(all)))
 	}
-	unknown := unknownColumns(siblings, o.Format.Drop)
-	for _, one := range siblings {
-		one.unknownDrops = unknown
-	}
+	noteUnknownDrops(siblings, o.Format.Drop)
 	return matches, nil
 }
 
@@ -60,7 +58,7 @@ func openSelectFeed(ctx context.Context, t target) (*selectFeed, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &selectFeed{feed: connected}
+	f := &selectFeed{session: connected}
 	if err = f.takePoint(ctx); err == nil {
 		f.catalog, err = catalog.ReadSelectable(ctx, f.conn, f.point.Log)
 	}
@@ -94,11 +92,11 @@ func (f *selectFeed) releasePoint(ctx context.Context) error {
 // Read is that of source.Group. The topics are read before the snapshot is taken. So on one server, it is newer than all that they have.
 func (f *selectFeed) Read(ctx context.Context, pass source.Pass) (err error) {
 	f.pass = pass
-	var tables []*selectedTable
+	var members []*selectedTable
 	for _, m := range pass.Members {
 		if t, isThere := m.Source.(*selectedTable); isThere {
-			t.Member = m
-			tables, f.members = append(tables, t), append(f.members, t.table)
+			f.join(t.synced, m)
+			members = append(members, t)
 		}
 	}
 	me := reader{address: f.address.String(), started: f.started}
@@ -115,7 +113,7 @@ func (f *selectFeed) Read(ctx context.Context, pass source.Pass) (err error) {
 	if f.catalog, err = catalog.ReadSelectable(ctx, f.conn, f.point.Log); err != nil {
 		return classify(err)
 	}
-	for _, t := range tables {
+	for _, t := range members {
 		now := f.catalog.Tables[t.definition.Name]
 		t.hasLeft = now == nil
 		if now != nil {
@@ -135,7 +133,7 @@ func (f *selectFeed) Read(ctx context.Context, pass source.Pass) (err error) {
 // A standby cannot see the slots of its primary.
 func (f *selectFeed) warnOfFormerSlots(ctx context.Context) error {
 	isChecked := make(map[string]bool)
-	for _, t := range f.members {
+	for _, t := range f.sources {
 		was := selectionAfter(t.loaded.cursor, f.point)
 		if was.FormerSlot == "" || isChecked[was.FormerSlot] {
 			continue

@@ -21,7 +21,7 @@ func (f *selectFeed) Follow(_ context.Context, o source.Options, m *manifest.Man
 	if !isOfDatabase || f.catalog.Tables[stored.Name] != nil {
 		return nil, nil
 	}
-	gone := former{name: stored.Name}
+	gone := fate{name: stored.Name}
 	for _, other := range f.catalog.Tables {
 		if other.OID == m.Postgres.Table.OID {
 			gone.newName = other.Name

@@ -8,8 +8,8 @@ import (
 )
 
 // checkExclusions returns an error if an import could store what the user has kept out of the topic so far. A resync says that it may.
-func (t *selectedTable) checkExclusions(s *state, drop []string) error {
-	if s.cursor == nil || (t.feed.pass.IsResync && !t.feed.pass.IsAudit) {
+func (t *selectedTable) checkExclusions(s *topicState, drop []string) error {
+	if s.cursor == nil || (t.session.pass.IsResync && !t.session.pass.IsAudit) {
 		return nil
 	}
 	const resync = "`compact sync FILE --resync TOPIC`"

@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,9 +21,10 @@ import (
 // selectImporter is the importer of the method select. It runs the passes of selectplan.go as one transaction of the topic, and commits
 // nothing if they find no difference.
 type selectImporter struct {
-	importer
-	selected *selectedTable
-	planned  selectPlan
+	*baseImporter
+	*selectedTable
+	wanted selectPlan
+	plan   basePlan // of wanted, unless the snapshot is of no use
 
 	selection selection // of the cursor
 	mustSave  bool      // the cursor is committed even without messages
@@ -32,15 +35,16 @@ type selectImporter struct {
 }
 
 func newSelectImporter(t *selectedTable, to *source.Import, drop []string) *selectImporter {
-	r := &selectImporter{importer: importer{table: t.table, to: to, drop: drop, usesTxn: true}, selected: t}
-	r.direct = &sqlScans{feed: t.feed, table: t.definition}
+	r := &selectImporter{selectedTable: t, direct: t.newScans()}
+	r.baseImporter = t.newBaseImporter(to, drop, &r.plan)
+	r.UsesTxn, r.forgetsUpdates = true, true
 	r.spooled = newSpooledScans(r.direct)
 	r.scans, r.leftOut = r.direct, make(map[uint32][]uint64)
 	r.cannotResume = t.definition.LacksRowIDs || t.definition.HasGivenKey
 	return r
 }
 
-func (r *selectImporter) close() {
+func (r *selectImporter) Close() {
 	r.direct.release()
 	r.spooled.close()
 }
@@ -49,16 +53,15 @@ func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) error {
 	if err := r.loadState(ctx, a); err != nil {
 		return err
 	}
-	if err := r.selected.checkExclusions(&r.state, r.drop); err != nil {
+	if err := r.checkExclusions(&r.state, r.drop); err != nil {
 		return err
 	}
-	r.planned = r.selected.plan(r.state)
-	r.cursor, r.turn = *r.planned.next.Clone(), r.state.turn()
-	r.cursor.Dropped = r.numbersOf(r.drop)
-	r.cursor.EventTime = max(r.cursor.EventTime, segments.MillisOf(r.feed.snapshot.Time))
-	r.selection, r.layout = r.planned.selection, r.storedLayout()
-	if !r.planned.isAhead && !r.planned.isOlder {
-		r.plan, r.mustSave = r.planned.plan, r.planned.mustCommit
+	r.wanted = r.selectedTable.plan(r.state)
+	r.beginAt(&r.wanted.next)
+	r.cursor.EventTime = max(r.cursor.EventTime, segments.MillisOf(r.session.snapshot.Time))
+	r.selection = r.wanted.selection
+	if !r.wanted.isAhead && !r.wanted.isOlder {
+		r.plan, r.mustSave = r.wanted.basePlan, r.wanted.mustCommit
 		r.noteLostColumns()
 	}
 	return nil
@@ -67,21 +70,21 @@ func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) error {
 // Next adds all messages by itself, and then reports the end of the input.
 func (r *selectImporter) Next(ctx context.Context, _ *format.Record) error {
 	switch {
-	case r.planned.isAhead:
+	case r.wanted.isAhead:
 		r.isComplete = true
 		return io.EOF
-	case r.planned.isOlder:
-		err := r.selected.errBehind(r.state.cursor)
-		if !errors.Is(err, failure.ErrBlocked) || r.feed.pass.IsAudit {
+	case r.wanted.isOlder:
+		err := r.errBehind(r.state.cursor)
+		if !errors.Is(err, failure.ErrBlocked) || r.session.pass.IsAudit {
 			return err
 		}
-		r.to.Warn("the server is behind the topic, so the topic waits for it", "server", r.selected.group.point.End, "topic_position", r.state.cursor.Position)
+		r.To.Warn("the server is behind the topic, so the topic waits for it", "server", r.group.point.End, "topic_position", r.state.cursor.Position)
 		return io.EOF
 	}
 	err := r.addAll(ctx)
-	if err == errPaused {
-		if stop := r.to.Env.Stop; stop == nil || !stop() {
-			r.to.Warn("the table was truncated, refreshed or altered after the snapshot, so it waits for the next cycle")
+	if err == database.ErrPaused {
+		if !r.IsTimeOver() {
+			r.To.Warn("the table was truncated, refreshed or altered after the snapshot, so it waits for the next cycle")
 		}
 		r.mustSave = r.mustSave || r.cursor.Copy.Row > 0
 		return io.EOF
@@ -90,15 +93,15 @@ func (r *selectImporter) Next(ctx context.Context, _ *format.Record) error {
 }
 
 func (r *selectImporter) addAll(ctx context.Context) error {
-	r.raiseDoubts()
+	r.raiseSharedDoubts()
 	r.warnOfNotes()
 	if r.state.keepsFirst {
-		r.doubtLog(forEvents, "the method select logs no updates under fold=first")
+		r.DoubtLog(database.ForEvents, "the method select logs no updates under fold=first")
 	}
 	for isLast := false; !isLast; {
 		isLast = !r.selection.IsSpanning
 		err := r.runPass(ctx)
-		if err == nil || err == errPaused {
+		if err == nil || err == database.ErrPaused {
 			err = cmp.Or(r.addRewrittenRows(ctx), err)
 		}
 		if err != nil {
@@ -111,20 +114,20 @@ func (r *selectImporter) addAll(ctx context.Context) error {
 
 // runPass does what the cursor has left of its pass. If that has spanned snapshots, it gives the cursor the next one.
 func (r *selectImporter) runPass(ctx context.Context) (err error) {
-	s, at := &r.selection, r.selected.group.point
+	s, at := &r.selection, r.group.point
 	counted := &census{total: rowCount{all: unknownRows}}
 	if !r.definition.LacksRowIDs && !(s.IsSpanning && isWhole(&r.cursor)) {
-		if counted, err = r.selected.count(ctx, r.direct, &r.cursor, s.Bound, r.planned.newSince); err != nil {
+		if counted, err = r.count(ctx, r.direct, &r.cursor, s.Bound, r.wanted.newSince); err != nil {
 			return err
 		}
 		r.scannedRows = counted.total.all
 	}
 	if !isWhole(&r.cursor) && counted.total.candidates > 0 && r.state.hasLaterRows() {
-		r.doubtLog(forEachChange, "the table was changed during its backfill, so the log may have some rows before their earlier versions")
+		r.DoubtLog(database.ForEachChange, "the table was changed during its backfill, so the log may have some rows before their earlier versions")
 	}
 	// Release 0.5.0 has not stored EditedIn. Its edits show only as the last point, which an unfinished pass does not leave either.
 	hasOtherRows := r.state.hasOtherRows && r.state.cursor != nil && !r.state.cursor.Copy.IsActive
-	hasOtherRows = hasOtherRows || r.start.EditedIn != 0 || r.start.HasDoubt(manifest.DoubtRestored)
+	hasOtherRows = hasOtherRows || r.Start.EditedIn != 0 || r.Start.HasDoubt(manifest.DoubtRestored)
 	needsAll := r.definition.Key == nil || r.definition.HasGivenKey || hasOtherRows
 	if needsAll && !isWhole(&r.cursor) && !counted.isIdle(*s) {
 		s.beginWholePass(&r.cursor, at)
@@ -132,11 +135,11 @@ func (r *selectImporter) runPass(ctx context.Context) (err error) {
 		r.mustSave = r.mustSave || hasOtherRows
 	}
 	// A write that has changed nothing must not count as new after an erasure of its key.
-	r.mustSave = r.mustSave || (counted.total.new > 0 && len(r.planned.keptParts) > 0)
+	r.mustSave = r.mustSave || (counted.total.new > 0 && len(r.wanted.keptParts) > 0)
 
 	// Otherwise each cycle would fetch the same rows again, until one of them changes.
 	const manyCandidates = 10_000
-	r.mustSave = r.mustSave || (counted.total.candidates >= manyCandidates && r.planned.selection.Bound != 0 && r.planned.selection.Bound < at.Bound)
+	r.mustSave = r.mustSave || (counted.total.candidates >= manyCandidates && r.wanted.selection.Bound != 0 && r.wanted.selection.Bound < at.Bound)
 
 	if isWhole(&r.cursor) {
 		err = r.compareAll(ctx)
@@ -173,14 +176,17 @@ func (r *selectImporter) compareAll(ctx context.Context) error {
 }
 
 func (r *selectImporter) copyAll(ctx context.Context) error {
-	if err := r.findErasedAndGone(ctx); err != nil {
+	if err := r.endErasuresOfGoneRows(ctx); err != nil {
 		return err
 	}
 	return r.copy(ctx)
 }
 
-// Up to so many candidates are fetched once, and looked up in the topic. With more it is faster to read the whole topic.
-const maxLookedUp = 50_000
+func (r *selectImporter) endErasuresOfGoneRows(ctx context.Context) error {
+	hasFound, err := r.findErasedAndGone(ctx)
+	r.mustSave = r.mustSave || hasFound
+	return err
+}
 
 // compareCandidates adds those that differ from their stored rows, and then the deletes.
 func (r *selectImporter) compareCandidates(ctx context.Context, counted *census) error {
@@ -190,62 +196,64 @@ func (r *selectImporter) compareCandidates(ctx context.Context, counted *census)
 		job.Row = 0
 	}
 	job.Parts = slices.DeleteFunc(slices.Clone(job.Parts), func(id string) bool { return counted.parts[id].candidates == 0 })
-	c := comparison{importer: &r.importer, region: r.regionLeft()}
-	for i := range c.region.parts {
-		c.region.parts[i].Filter = candidatesOf(&r.cursor, c.region.parts[i].OID, s.Bound)
+	left := r.regionLeft()
+	for i := range left.parts {
+		left.parts[i].Filter = candidatesOf(&r.cursor, left.parts[i].OID, s.Bound)
 	}
+	var absent int64
 	if len(job.Parts) > 0 {
-		err := r.fetchIfFew(ctx, c.region, counted.total.candidates)
+		err := r.fetchIfFew(ctx, r.spooled, left, counted.total.candidates)
 		if err == nil {
-			err = c.addRows(ctx)
+			absent, err = r.compareRegion(ctx, left)
 		}
-		r.scans, r.candidates = r.direct, nil
+		r.scans = r.direct
 		if err != nil {
 			return err
 		}
 	}
 	job.Parts, job.Row = nil, 0
-	isCounted, gone := !isResumed && s.Rows != unknownRows, s.Rows+c.absent-counted.total.all
+	isCounted, gone := !isResumed && s.Rows != unknownRows, s.Rows+absent-counted.total.all
 	if s.IsSpanning || r.definition.Key == nil || (isCounted && gone == 0) { // the next pass sweeps, or there is nothing to find
 		return nil
 	}
-	if err := r.findErasedAndGone(ctx); err != nil {
+	if err := r.endErasuresOfGoneRows(ctx); err != nil {
 		return err
 	}
 	if !isCounted {
 		return r.sweep(ctx)
 	}
-	return r.sweepFor(ctx, gone, counted.total.all)
+	return r.sweepFor(ctx, r.direct, gone, counted.total.all)
 }
 
-// fetchIfFew makes the comparison of some candidates scan the table only once, and read only their stored rows.
-func (r *selectImporter) fetchIfFew(ctx context.Context, rows region, count int64) error {
-	if count > maxLookedUp || r.feed.decoder != nil {
-		return nil
-	}
-	r.scans = r.spooled
-	few, room := new(candidates), reconcile.SorterBytes(r.to.Env.MaxMemory)
-	err := r.eachRow(ctx, r.spooled, rows, r.layout, func(key []byte, row *scannedRow) error {
-		if room < 0 {
-			return nil
+// addRewrittenRows adds the rows of erased keys that the database has written again, as a change would bring them back. A transaction that
+// was open at the last snapshot has an earlier id than some that it has shown. A row with such an id may be the erased one, so it stays out.
+func (r *selectImporter) addRewrittenRows(ctx context.Context) error {
+	defer clear(r.leftOut)
+	for _, part := range r.definition.Parts {
+		if !slices.Contains(r.wanted.keptParts, part.OID) {
+			continue
 		}
-		few.keys = append(few.keys, slices.Clone(key))
-		value, err := row.value()
-		few.values = append(few.values, slices.Clone(value))
-		room -= int64(len(value))
-		return err
-	})
-	if room >= 0 && !r.state.isOpen && !r.state.keepsAll {
-		r.candidates = few
+		for ids := range slices.Chunk(r.leftOut[part.OID], 10_000) {
+			var list []string
+			for _, id := range ids {
+				list = append(list, fmt.Sprintf(`"(%d,%d)"`, id>>pageBits, id&(1<<pageBits-1)))
+			}
+			part.Filter = fmt.Sprintf("ctid = any('{%s}') and %s", strings.Join(list, ","), writtenSince(r.wanted.newSince))
+			if err := r.addAgain(ctx, part); err != nil {
+				return err
+			}
+		}
 	}
-	return err
+	return nil
 }
 
 func (r *selectImporter) Mark() {
-	if r.mustSave || (r.state.isOpen && r.plan.next.Copy.IsActive) {
+	if r.mustSave || (r.Txn.IsOpen && r.plan.next.Copy.IsActive) {
 		r.selection.storeIn(&r.cursor)
-		r.marked = r.mark()
+		r.markHere()
 	}
 }
 
-func (r *selectImporter) Committed(context.Context) { r.turn++ }
+func (r *selectImporter) Save(to *manifest.Append, _ bool) appender.Urgency {
+	return r.saveMark(to, r.plan.comparesAll, r.plan.next.Copy.IsActive)
+}

@@ -58,6 +58,9 @@ func selectionOf(c *manifest.Postgres) (s selection) {
 	return s
 }
 
+// formerSlot returns the slot that the topic of a cursor has read before its method changed, or "".
+func formerSlot(c *manifest.Postgres) string { return selectionOf(c).FormerSlot }
+
 // selectionAfter is selectionOf, but notes the slot of a cursor that leaves replication at a point.
 func selectionAfter(c *manifest.Postgres, at server.Point) selection {
 	if c != nil && c.Select == nil {
@@ -78,7 +81,7 @@ func writtenSince(id uint64) string {
 
 // selectPlan is what a topic needs of a snapshot. Its next cursor always has a pass.
 type selectPlan struct {
-	plan
+	basePlan
 	selection selection // of next
 
 	isOlder bool // the snapshot is older than the topic, so it is not applied
@@ -129,7 +132,7 @@ func whyIDsAreVoid(at server.Point, c *manifest.Postgres) string {
 }
 
 // planSelect compares a topic with a snapshot and with its table. It reads and changes nothing. name stands for the slot.
-func planSelect(s state, table fingerprint, at server.Point, name string) (p selectPlan) {
+func planSelect(s topicState, table fingerprint, at server.Point, name string) (p selectPlan) {
 	was := selectionAfter(s.cursor, at)
 	if s.cursor != nil {
 		p.next = *s.cursor.Clone()
@@ -179,7 +182,7 @@ func planSelect(s state, table fingerprint, at server.Point, name string) (p sel
 		p.compareAll(at)
 		if !isReadOnce { // the short way for new columns reads the rows before their key is checked
 			next.Copy.Migrated = migrated
-			p.noteMigrated(s, before.PostgresTable, table)
+			p.noteMigrated(&s, before.PostgresTable, table)
 		}
 	case isActive:
 		followParts(next, before.Parts)
@@ -202,7 +205,7 @@ func planSelect(s state, table fingerprint, at server.Point, name string) (p sel
 }
 
 // whyAllMayDiffer says why rows that no transaction has written may differ from those of the topic, or returns "".
-func whyAllMayDiffer(s *state, was carried, table *fingerprint, last selection) string {
+func whyAllMayDiffer(s *topicState, was carried, table *fingerprint, last selection) string {
 	switch {
 	case last.Snapshot == 0:
 		return otherMethod

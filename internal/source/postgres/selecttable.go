@@ -9,13 +9,14 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // selectedTable is the source.Source of one table or view under the method select.
 type selectedTable struct {
-	*table
+	*synced
 	group    *selectFeed
 	givenKey []string // by the options, sorted; or nil
 
@@ -23,16 +24,16 @@ type selectedTable struct {
 }
 
 // plan returns what a topic needs of the snapshot.
-func (t *selectedTable) plan(s state) selectPlan {
+func (t *selectedTable) plan(s topicState) selectPlan {
 	at := t.group.point
-	p := planSelect(s, t.current, at, t.feed.slot)
+	p := planSelect(s, t.current, at, t.session.slot)
 	if s.cursor == nil || selectionOf(s.cursor).Snapshot == at.Time.UnixMicro() {
 		p.isOlder = false
 		return p
 	}
 	// A cycle that has committed after the topic was read may have had a later snapshot. So may the tasks of a backfill.
 	wasOvertaken := s.turn() != t.loaded.turn() && (at.End <= s.cursor.Position || s.hasLaterRows())
-	isForced := t.feed.pass.IsResync && !t.feed.pass.IsAudit && !at.IsStandby
+	isForced := t.session.pass.IsResync && !t.session.pass.IsAudit && !at.IsStandby
 	p.isAhead, p.isOlder = wasOvertaken, p.isOlder && !wasOvertaken && !isForced
 	return p
 }
@@ -80,7 +81,7 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 		return b, err
 	}
 	p := t.plan(s)
-	b.Lag = source.Lag{IsKnown: true, IsGone: b.IsGone, Retained: t.feed.retained}
+	b.Lag = source.Lag{IsKnown: true, IsGone: b.IsGone, Retained: t.session.retained}
 	b.Position = t.group.point.At.String()
 	if p.isAhead {
 		b.Position = s.cursor.Position.String()
@@ -91,10 +92,10 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 	if p.isOlder || isWhole(&p.next) || p.selection.IsSpanning {
 		return b, nil
 	}
-	scans := &sqlScans{feed: t.feed, table: t.definition}
+	scans := t.newScans()
 	defer scans.release()
 	counted, err := t.count(ctx, scans, &p.next, p.selection.Bound, p.newSince)
-	if err == errPaused {
+	if err == database.ErrPaused {
 		return b, nil // the import leaves it to the next cycle
 	}
 	if err != nil {
@@ -110,8 +111,9 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 // rows as then, none is gone.
 func (c *census) isIdle(s selection) bool { return c.total.candidates == 0 && c.total.all == s.Rows }
 
-func (t *selectedTable) DryRun(ctx context.Context, job *source.Job, _ *source.Import) error {
-	return t.table.DryRun(ctx, job, nil)
+func (t *selectedTable) DryRun(_ context.Context, job *source.Job, _ *source.Import) error {
+	t.warnOfDefinition(job)
+	return nil
 }
 
 func (t *selectedTable) Import(ctx context.Context, to *source.Import) error {
@@ -120,7 +122,7 @@ func (t *selectedTable) Import(ctx context.Context, to *source.Import) error {
 		return err
 	}
 	var r *selectImporter
-	err = t.runImport(ctx, to, settings, func() tableImport {
+	err = t.runImport(ctx, to, settings, func() database.Try {
 		r = newSelectImporter(t, to, drop)
 		return r
 	})
@@ -149,17 +151,17 @@ func (t *selectedTable) errBehind(c *manifest.Postgres) error {
 
 // Divide implements source.Splitter. Together the splits are a first pass that spans snapshots.
 func (t *selectedTable) Divide(ctx context.Context, to *source.Import, tasks int) (source.Division, error) {
-	if err := cmp.Or(t.checkDivisible(), t.checkEmpty(to)); err != nil {
+	if err := cmp.Or(t.checkDivisible(), database.CheckEmpty(to, t.definition.Name)); err != nil {
 		return source.Division{}, err
 	}
 	_, drop, err := t.beginImport(ctx, to)
 	if err != nil {
 		return source.Division{}, err
 	}
-	p := t.plan(state{})
+	p := t.plan(topicState{})
 	p.selection.IsSpanning = true
 	p.selection.storeIn(&p.next)
-	return t.divide(ctx, to, p.next, drop, tasks)
+	return t.planSplits(ctx, to, p.next, drop, tasks)
 }
 
 func (t *selectedTable) checkDivisible() error {
@@ -174,7 +176,7 @@ func (t *selectedTable) ImportSplit(ctx context.Context, to *source.Import, s so
 	if err := t.checkDivisible(); err != nil {
 		return nil, err
 	}
-	if t.feed.snapshot == nil { // or a cycle has read the group, and its other tables need that snapshot
+	if t.session.snapshot == nil { // or a cycle has read the group, and its other tables need that snapshot
 		if err := t.group.takePoint(ctx); err != nil {
 			return nil, classify(err)
 		}

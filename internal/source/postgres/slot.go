@@ -92,21 +92,6 @@ func (f *feed) checkSlotServer() error {
 		failure.ErrUnreachable, reached, f.slot, attributes, commandline.Run("compact sync FILE --resync TOPIC", ""))
 }
 
-// lag returns the lag of a table that has no changes left.
-func (f *feed) lag() source.Lag {
-	l := source.Lag{IsKnown: true, Retained: f.retained}
-	if former := f.window.formerSystem; former != "" {
-		l.Slot, l.FormerSlot = source.SlotID(f.window.system, f.slot), source.SlotID(former, f.slot)
-	}
-	return l
-}
-
-func (f *feed) ownsSlot() bool {
-	return f.progress.exists() || f.progress.isClaimed || slices.ContainsFunc(f.members, func(t *table) bool {
-		return t.loaded.cursor != nil && t.loaded.cursor.System == f.identity.System && t.loaded.cursor.Slot == f.slot
-	})
-}
-
 // adoptUpgradedSlot makes the slot this store's own if pg_upgrade has carried it over from the cluster that the topics have read.
 //
 // The new cluster has another system identifier, and nothing in it names the old one. So everything else must fit: pg_upgrade has made
@@ -283,7 +268,7 @@ func (f *feed) neededByBeginners(ctx context.Context) (manifest.LSN, error) {
 	}
 	job := source.NewJob(source.Options{}, f.pass.Env)
 	for _, t := range f.members {
-		if !t.hasNotBegun() || t.refusal() != nil {
+		if !t.hasNotBegun() || t.Refusal() != nil {
 			continue
 		}
 		m, err := job.LatestOf(ctx, t.Topic)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
@@ -14,17 +15,17 @@ import (
 // for a few candidates. And a view may give other rows, or another order, each time that it is read.
 type spooledScans struct {
 	*sqlScans
-	spool   spool
-	fetched map[string]*queue // by the query. A message has the number of some rows, and the rows
+	spool   database.Spool
+	fetched map[string]*database.Queue // by the query. A message has the number of some rows, and the rows
 
 	rows int64 // of all
 }
 
 func newSpooledScans(s *sqlScans) *spooledScans {
-	return &spooledScans{sqlScans: s, fetched: make(map[string]*queue)}
+	return &spooledScans{sqlScans: s, fetched: make(map[string]*database.Queue)}
 }
 
-func (s *spooledScans) close() { s.spool.close() }
+func (s *spooledScans) close() { s.spool.Close() }
 
 func (s *spooledScans) hasRows(context.Context, catalog.Part) (bool, error) { return true, nil }
 
@@ -36,7 +37,7 @@ func (s *spooledScans) scan(ctx context.Context, part catalog.Part, after uint64
 	}
 	var parsed rowChunk
 	isAfter := after == 0
-	for message, err := range q.all() {
+	for message, err := range q.All() {
 		if err != nil {
 			return err
 		}
@@ -61,17 +62,17 @@ func (s *spooledScans) scan(ctx context.Context, part catalog.Part, after uint64
 	return nil
 }
 
-func (s *spooledScans) fetch(ctx context.Context, part catalog.Part, after uint64, fields []field) (*queue, error) {
+func (s *spooledScans) fetch(ctx context.Context, part catalog.Part, after uint64, fields []field) (*database.Queue, error) {
 	query := fmt.Sprint(part.ID, part.Filter, namesOf(fields), hasBinary(fields))
 	if q := s.fetched[query]; q != nil {
 		return q, nil
 	}
-	q := s.spool.newQueue()
+	q := s.spool.NewQueue()
 	var message []byte
 	err := s.sqlScans.scan(ctx, part, after, fields, func(rows server.Rows, count int) error {
 		s.rows += int64(count)
 		message = append(binary.AppendUvarint(message[:0], uint64(count)), rows...)
-		return q.add(message)
+		return q.Add(message)
 	})
 	if err != nil {
 		return nil, err

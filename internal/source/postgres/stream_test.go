@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -98,9 +99,13 @@ func testTable() *catalog.Table {
 }
 
 // route reads a script into a lane that begins at 10.
+func feedWithoutServer(w window, rows scans) *feed {
+	return &feed{session: &session{catalog: new(catalog.Catalog), progress: new(progress), window: w, replacedScans: rows}, spool: new(database.Spool)}
+}
+
 func route(t *testing.T, s script, end manifest.LSN, isEnough bool) (*lane, manifest.LSN, error) {
-	r, l := newRouter(new(spool), nil), &lane{table: testTable(), from: 10}
-	t.Cleanup(r.spool.close)
+	r, l := newRouter(new(database.Spool), nil), &lane{table: testTable(), from: 10}
+	t.Cleanup(r.spool.Close)
 	r.add(l)
 	reached, err := r.read(&s, end, func() bool { return isEnough })
 	return l, reached, err
@@ -175,9 +180,8 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
-	f.scansOf = func(*catalog.Table) scans { return new(heap) }
-	one := &table{feed: f, lane: l, loaded: state{cursor: new(manifest.Postgres)}}
+	one := feedWithoutServer(window{confirmed: 10, end: 100, flushed: 100}, new(heap)).newTable(target{}, false, nil)
+	one.lane, one.loaded.cursor = l, new(manifest.Postgres)
 	one.define(l.table)
 	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Pause: func(context.Context, int) error { return errors.New("gave up") }})
 	if err == nil {
@@ -285,69 +289,5 @@ func TestANewTableGetsItsCursorWithoutACopy(t *testing.T) {
 	m, err := topic.Latest(t.Context())
 	if err := errors.Join(importErr, err); err != nil || !m.AwaitsSnapshot() || one.needsFrom() != 100 {
 		t.Errorf("the cursor is %+v, and the slot may go to %d; %v", m.Postgres, one.needsFrom(), err)
-	}
-}
-
-func TestTheSpoolKeepsEachQueueInOrder(t *testing.T) {
-	var s spool
-	defer s.close()
-	queues := []*queue{s.newQueue(), s.newQueue()}
-	message := func(i int) string {
-		if i == 2001 {
-			return strings.Repeat("x", bufferedBytes+1) // a chunk of its own
-		}
-		return fmt.Sprint(i, strings.Repeat(".", i%5000))
-	}
-	const count = 4000
-	for i := range count {
-		if err := queues[i%2].add([]byte(message(i))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for next, q := range queues {
-		for data, err := range q.all() {
-			if err != nil || string(data) != message(next) {
-				t.Fatalf("message %d is %.20q, %v", next, data, err)
-			}
-			next += 2
-		}
-		if next < count || len(q.chunks) < 2 {
-			t.Errorf("a queue ends before message %d, and has %d chunks", next, len(q.chunks))
-		}
-	}
-}
-
-// Two cycles read the same record, and both replace it. Nothing that either knows is lost.
-func TestRecordsOfOverlappingCyclesAreJoined(t *testing.T) {
-	store := new(mem.Store)
-	load := func() *progress {
-		p, err := loadProgress(t.Context(), store, "system", "slot", reader{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p
-	}
-	save := func(p *progress, to manifest.LSN, facts ...fact) {
-		for _, f := range facts {
-			p.add(f)
-		}
-		p.advance(to)
-		if err := p.saveIfChanged(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	first, second := manifest.PostgresCommit{LSN: 1}, manifest.PostgresCommit{LSN: 25, Micros: 1}
-	save(load(), 10, fact{Topic: "a", Last: first, Through: 10}, fact{Topic: "b", Last: first, Through: 10}, fact{Topic: "gone", Last: first, Through: 10})
-	slow, fast := load(), load()
-	save(fast, 30, fact{Topic: "a", Last: first, Through: 30}, fact{Topic: "b", Last: second, Through: 30})
-	save(slow, 20, fact{Topic: "a", Last: first, Through: 20}, fact{Topic: "b", Last: first, Through: 20})
-	p := load()
-	got := fmt.Sprint(len(p.keys), p.Through, p.throughOf("a", first), p.throughOf("b", first), p.throughOf("b", second), p.throughOf("gone", first))
-	if want := "2 0/1E 0/1E 0/14 0/1E 0/0"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	save(p, 30)
-	if p = load(); len(p.keys) != 1 || len(p.Topics) != 2 {
-		t.Errorf("%d records have %v, want one with a fact for each topic", len(p.keys), p.Topics)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -73,7 +74,7 @@ func coversParts(oids []uint32, t *catalog.Table) bool {
 // so a partition that has joined in the meantime may have had others, and a default partition at any time.
 func (s *state) canApplyTruncates(t *catalog.Table) bool {
 	c := s.cursor
-	if len(s.truncated) == 0 || c.Copy.IsActive || c.PartsFrom > s.position() || (s.truncatesSome && s.evidence.keys == nil) {
+	if len(s.truncated) == 0 || c.Copy.IsActive || c.PartsFrom > s.position() || (s.truncatesSome && !s.canTestKeys) {
 		return false
 	}
 	joined := joinedParts(c.Table.Parts, t)
@@ -91,11 +92,6 @@ func (s *state) canApplyTruncates(t *catalog.Table) bool {
 // truncatesParts reports whether a change is a TRUNCATE that names partitions, and not the table.
 func (r *importer) truncatesParts(c *change) bool {
 	return c.Kind == pgoutput.Truncate && !slices.Contains(c.Tables, r.definition.OID)
-}
-
-// truncate deletes all rows. The cursor stays before the change until the last one is deleted, so a later import deletes the rest.
-func (r *importer) truncate(ctx context.Context) error {
-	return r.deleteStored(ctx, func(keys [][]byte) ([][]byte, error) { return keys, nil })
 }
 
 // truncateParts deletes the rows of the partitions among some OIDs, unless the plan leaves that to a repair.
@@ -120,61 +116,9 @@ func (r *importer) truncateParts(ctx context.Context, oids []uint32) error {
 			return inside, err
 		}
 		repair(&r.cursor) // as for a key that another program has added, and that is not of the key's type
-		r.doubtLog(forEachChange, "the rows of a truncated partition could not be told, so the log may lack their deletes")
+		r.DoubtLog(database.ForEachChange, "the rows of a truncated partition could not be told, so the log may lack their deletes")
 		return nil, nil
 	})
-}
-
-// deleteStored passes the keys of all rows of the topic to choose, in batches, and deletes those that it returns.
-func (r *importer) deleteStored(ctx context.Context, choose func(keys [][]byte) ([][]byte, error)) error {
-	const batchKeys = 4096
-	stored, err := r.readStored(ctx, false)
-	if err != nil {
-		return err
-	}
-	defer stored.close()
-	for {
-		var keys [][]byte
-		for len(keys) < batchKeys {
-			row, err := stored.next()
-			if err != nil {
-				return err
-			}
-			if row == nil {
-				break
-			}
-			keys = append(keys, bytes.Clone(row.key))
-		}
-		if len(keys) == 0 {
-			return nil
-		}
-		if keys, err = choose(keys); err != nil {
-			return err
-		}
-		if err := r.deleteKeys(ctx, keys); err != nil {
-			return err
-		}
-	}
-}
-
-func (r *importer) deleteKeys(ctx context.Context, keys [][]byte) error {
-	isResumed := r.feed.method != bySelect && r.state.cursor != nil && r.state.cursor.Copy.IsActive // it no longer knows its former parts
-	mayHaveLostPartition := len(r.plan.next.FormerParts) > 0 || (isResumed && r.definition.IsPartitioned())
-	for _, key := range keys {
-		if err := r.nextStep(ctx, false); err != nil {
-			return err
-		}
-		var err error
-		if mayHaveLostPartition { // the row may return with it
-			err = r.add(ctx, key, nil, nil)
-		} else {
-			err = r.addDelete(ctx, key)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // reinserts yields the indexes of the changes that insert a key which the topic has at that point, in order. The zero value has none.
@@ -216,10 +160,10 @@ func (r *importer) findReinserts(ctx context.Context) (*reinserts, error) {
 	if !r.mayLackTruncates() || !r.lane.hasChangesFrom(r.plan.next.Position) {
 		return found, nil
 	}
-	steps := r.newSorter() // by key, and then by index
+	steps := r.NewSorter() // by key, and then by index
 	defer steps.Close()
 	var truncatedAt []uint64 // indexes at which the whole table was
-	hasher := r.run.Topic().Hasher()
+	hasher := r.Run.Topic().Hasher()
 	err := r.eachChange(ctx, func(c *change) error {
 		if c.Kind == pgoutput.Truncate {
 			if !r.truncatesParts(c) {
@@ -248,7 +192,7 @@ func (r *importer) findReinserts(ctx context.Context) (*reinserts, error) {
 	if err != nil {
 		return found, err
 	}
-	found.sorter = r.newSorter()
+	found.sorter = r.NewSorter()
 	if err = r.replayKeys(ctx, steps, truncatedAt, found.sorter); err == nil {
 		found.read, err = found.sorter.Sorted(ctx)
 	}
@@ -280,11 +224,11 @@ func (c *change) keys() (oldKey, newKey []byte) {
 
 // replayKeys adds to found the index of each step that inserts a key which has a row.
 func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncatedAt []uint64, found *spill.Sorter) error {
-	stored, err := r.readStored(ctx, false)
+	stored, err := r.ReadStored(ctx, database.Stored{})
 	if err != nil {
 		return err
 	}
-	defer stored.close()
+	defer stored.Close()
 	read, err := steps.Sorted(ctx)
 	if err != nil {
 		return err
@@ -293,17 +237,17 @@ func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncate
 	var key reconcile.Identity
 	var hasRow bool
 	var truncates int // before the last step of the key
-	row, err := stored.next()
+	row, err := stored.Next()
 	for isFirst := true; err == nil; isFirst = false {
 		if err = read(&step); err != nil {
 			break
 		}
 		if id := reconcile.Identity(step.Key[:2]); isFirst || id != key {
-			for err == nil && row != nil && slices.Compare(row.id[:], id[:]) < 0 {
-				row, err = stored.next()
+			for err == nil && row != nil && slices.Compare(row.ID[:], id[:]) < 0 {
+				row, err = stored.Next()
 			}
 			key, truncates = id, 0
-			hasRow = row != nil && row.id == id
+			hasRow = row != nil && row.ID == id
 		}
 		index := step.Key[2]
 		if before, _ := slices.BinarySearch(truncatedAt, index); before > truncates {
@@ -339,5 +283,5 @@ func (r *importer) deleteIfReinserted(ctx context.Context, c *change, re *reinse
 	re.err = re.read(&re.next)
 	_, key := c.keys()
 	r.checkFilled(key, nil)
-	return r.addDelete(ctx, key)
+	return r.deleteRow(ctx, key)
 }

@@ -14,19 +14,6 @@ import (
 //
 // The repair makes the latest rows right. The log gets a gap too, except in the one case in which a comparison shows all: see canRuleOutRestore.
 
-// proof is what a cycle knows about the origin of a topic. The zero value is that of a topic which needs no proof.
-type proof struct {
-	isDiverged         bool // the log has other transactions before the cursor than the topic has got
-	isUnproven         bool
-	hasUnprovenChanges bool // it has transactions or other parts from after the slot's position, and the stream has not confirmed them
-}
-
-// proofNeed is what a record keeps of such a topic.
-type proofNeed struct {
-	Turn int64        `json:"turn"` // of its cursor; 0 until a cycle has read that
-	From manifest.LSN `json:"from"` // where the slot was after the restart
-}
-
 // noteProofNeeds finds these topics. It must precede the first save of the record, which ends hasRestarted.
 func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 	p := f.progress
@@ -93,7 +80,7 @@ func (l *lane) repeatsEndOf(c *manifest.Postgres) bool {
 }
 
 // proofOf returns the proof of the state that an import begins with. Another job may have committed since the cycle has loaded the topic.
-func (t *table) proofOf(s state) proof {
+func (t *table) proofOf(s topicState) proof {
 	switch {
 	case s.turn() == t.loaded.turn():
 		return t.loaded.proof
@@ -110,14 +97,6 @@ func (r *importer) canRuleOutRestore() bool {
 	return isUntouched && !r.plan.hasUnprovenChanges && len(r.definition.Unpublished) == 0
 }
 
-// doubtRestored reports that the repair of an unproven topic has found a difference, or could miss one.
-func (r *importer) doubtRestored() {
-	if !r.audit.hasDoubtedRestore {
-		r.doubtLog(forAllUses, "Postgres has restarted, and its log cannot rule out a restore from a backup; if it was restored, the topic may have changes that the database has lost")
-	}
-	r.audit.hasDoubtedRestore = true
-}
-
 // noteProof ends the need of a topic, or makes it unproven. The stream may have repeated the topic's last transaction, or may agree with
 // a topic that has none to repeat.
 func (t *table) noteProof(isRepeated, agrees bool) {
@@ -132,21 +111,5 @@ func (t *table) noteProof(isRepeated, agrees bool) {
 		delete(p.Unproven, s.topic)
 	} else {
 		s.isUnproven = true
-	}
-}
-
-// addProofNeed keeps the more careful values if the topic has a need already.
-func (r *record) addProofNeed(topic manifest.TopicID, need proofNeed) {
-	if r.Unproven == nil {
-		r.Unproven = make(map[manifest.TopicID]proofNeed)
-	}
-	known, isNoted := r.Unproven[topic]
-	switch {
-	case !isNoted:
-		r.Unproven[topic] = need
-	case known.Turn == 0 || need.Turn == 0:
-		r.Unproven[topic] = proofNeed{From: min(known.From, need.From)}
-	default:
-		r.Unproven[topic] = proofNeed{max(known.Turn, need.Turn), min(known.From, need.From)}
 	}
 }

@@ -2,10 +2,10 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -47,9 +47,9 @@ func (r *importer) checkKey(c *change) {
 		return
 	}
 	if len(c.layout.key) == 0 && !r.plan.rekeys {
-		r.doubtLog(forAllUses, "the key of the table could not be found in some changes during a migration, so they have generated keys")
+		r.DoubtLog(database.ForAllUses, "the key of the table could not be found in some changes during a migration, so they have generated keys")
 	}
-	r.to.NoteEarlierKeys()
+	r.To.NoteEarlierKeys()
 	r.cursor.Copy.Unaltered = nil
 	r.hasOtherKeys = true
 	if len(r.filled) > 0 {
@@ -66,9 +66,9 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	columns := slices.Sorted(slices.Values(namesOf(unsent)))
 	isAltered := r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns) && !r.precedesWiderKey(c, columns)
 	if isAltered {
-		r.doubtLog(forEachChange, alteredReason)
+		r.DoubtLog(database.ForEachChange, alteredReason)
 		if oldKey != nil {
-			r.doubtLog(forFirstValues, alteredReason)
+			r.DoubtLog(database.ForFirstValues, alteredReason)
 		}
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
@@ -79,7 +79,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 			r.noteFilled(columns)
 		}
 		if isFound && oldKey != nil {
-			r.doubtLog(forFirstValues, filledReason) // the row stays for good
+			r.DoubtLog(database.ForFirstValues, filledReason) // the row stays for good
 		}
 		if isFound || err != nil {
 			return nil, err
@@ -110,9 +110,6 @@ func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []fie
 	return isFound, r.decode(ctx, unsent, c.New)
 }
 
-// errOvertakenByDDL says that the table was altered after the snapshot was taken.
-var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
-
 // maxFilled bounds the memory of importer.filled, in keys.
 const maxFilled = 100_000
 
@@ -140,4 +137,4 @@ func (r *importer) checkFilled(key []byte, unsent []field) {
 
 const filledReason = "an update during a copy of the table did not send its large columns, and may have got their later values"
 
-func (r *importer) doubtFilled() { r.doubtLog(forEachChange, filledReason) }
+func (r *importer) doubtFilled() { r.DoubtLog(database.ForEachChange, filledReason) }

@@ -1,5 +1,5 @@
 // Package reconcile finds the messages that give a topic some wanted rows. Exports, resyncs, key moves, restores, TRUNCATE and the
-// repairs of Postgres tables all use it, and supply only their rows and their policy.
+// repairs of database tables all use it, and supply only their rows and their policy.
 //
 // It is a sort-merge join, so the memory does not grow with the number of keys:
 //
@@ -63,6 +63,9 @@ func (j *Join) Close() {
 	j.wanted.Close()
 	j.differences.Close()
 }
+
+// Sides returns both sides for a caller that computes the identities itself. Each may be filled by another goroutine.
+func (j *Join) Sides() (stored, wanted *Side) { return j.stored, j.wanted }
 
 // AddStored adds the next message of the topic, which gets the next number from 1 on. One without a key is ignored.
 func (j *Join) AddStored(m *segments.Message) error {

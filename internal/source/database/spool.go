@@ -1,4 +1,4 @@
-package postgres
+package database
 
 import (
 	"encoding/binary"
@@ -12,25 +12,27 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 )
 
-// spool keeps the messages of one stream until the topics take their turns. Each table has a queue in it. Few messages stay in memory,
+// Spool keeps the messages of one stream until the topics take their turns. Each table has a queue in it. Few messages stay in memory,
 // and the others go to one temporary file, in compressed chunks. After the stream has ended, queues can be read at the same time.
-type spool struct {
+type Spool struct {
 	file     *spill.File // nil until it is needed
 	size     int64       // of the file
-	queues   []*queue
+	queues   []*Queue
 	buffered int // capacity of the buffers of all queues
 	room     []byte
 
-	onLarge func() // is called for a message that may need all of the memory; it may be nil
-
-	sectionBytes int // of lanes, if it is less than the constant; 0 otherwise
+	OnLarge func() // is called for a message that may need all of the memory; it may be nil
 }
 
-const chunkBytes, bufferedBytes = 3 << 19, 8 << 20
+// ChunkBytes is the size of a chunk before its compression.
+const ChunkBytes = 3 << 19
 
-// queue has the messages of one table, each behind its length.
-type queue struct {
-	spool  *spool
+// bufferedBytes is how much all queues keep in memory.
+const bufferedBytes = 8 << 20
+
+// Queue has the messages of one table, each behind its length.
+type Queue struct {
+	spool  *Spool
 	chunks []chunk
 	buffer []byte // what comes after the chunks
 }
@@ -42,21 +44,26 @@ type chunk struct {
 	isBare    bool // it is one large message as it came
 }
 
-func (s *spool) newQueue() *queue {
-	q := &queue{spool: s}
+// FileBytes returns the size of the temporary file.
+func (s *Spool) FileBytes() int64 { return s.size }
+
+// NewQueue returns an empty queue.
+func (s *Spool) NewQueue() *Queue {
+	q := &Queue{spool: s}
 	s.queues = append(s.queues, q)
 	return q
 }
 
-// close frees all messages. The spool is empty afterwards, and can be used again.
-func (s *spool) close() {
+// Close frees all messages. The spool is empty afterwards, and can be used again.
+func (s *Spool) Close() {
 	if s.file != nil {
 		_ = s.file.Close() // nothing in it is needed
 	}
-	*s = spool{}
+	*s = Spool{}
 }
 
-func (q *queue) add(message []byte) error {
+// Add adds a copy of a message.
+func (q *Queue) Add(message []byte) error {
 	if len(message) > bufferedBytes {
 		return q.addLarge(message)
 	}
@@ -64,8 +71,8 @@ func (q *queue) add(message []byte) error {
 	q.buffer = binary.AppendUvarint(q.buffer, uint64(len(message)))
 	q.buffer = append(q.buffer, message...)
 	s.buffered += cap(q.buffer) - before
-	if len(q.buffer) >= chunkBytes {
-		if err := q.flush(); err != nil {
+	if len(q.buffer) >= ChunkBytes {
+		if err := q.Flush(); err != nil {
 			return err
 		}
 	}
@@ -73,7 +80,7 @@ func (q *queue) add(message []byte) error {
 		return nil
 	}
 	for _, other := range s.queues {
-		if err := other.flush(); err != nil {
+		if err := other.Flush(); err != nil {
 			return err
 		}
 		other.buffer = nil
@@ -83,18 +90,18 @@ func (q *queue) add(message []byte) error {
 }
 
 // addLarge makes a message a chunk of its own. The buffer and the compression would each take another copy of it.
-func (q *queue) addLarge(message []byte) error {
-	if q.spool.onLarge != nil {
-		q.spool.onLarge()
+func (q *Queue) addLarge(message []byte) error {
+	if q.spool.OnLarge != nil {
+		q.spool.OnLarge()
 	}
-	if err := q.flush(); err != nil {
+	if err := q.Flush(); err != nil {
 		return err
 	}
 	return q.write(message, chunk{plainSize: len(message), isBare: true})
 }
 
-// flush writes the buffer as a chunk, and keeps its memory for the next one.
-func (q *queue) flush() error {
+// Flush writes the buffer as a chunk, and keeps its memory for the next one.
+func (q *Queue) Flush() error {
 	s := q.spool
 	if len(q.buffer) == 0 {
 		return nil
@@ -106,7 +113,7 @@ func (q *queue) flush() error {
 }
 
 // write adds a chunk to the file.
-func (q *queue) write(data []byte, c chunk) (err error) {
+func (q *Queue) write(data []byte, c chunk) (err error) {
 	s := q.spool
 	if s.file == nil {
 		if s.file, err = spill.NewFile(); err != nil {
@@ -122,30 +129,39 @@ func (q *queue) write(data []byte, c chunk) (err error) {
 	return nil
 }
 
-// all yields the messages. Each is valid until the next one.
-func (q *queue) all() iter.Seq2[[]byte, error] { return q.from(0).all() }
+// All yields the messages. Each is valid until the next one.
+func (q *Queue) All() iter.Seq2[[]byte, error] { return q.From(0).All() }
 
-// extent is some messages of a queue. Its chunks can be read while the queue grows.
-type extent struct {
+// Buffered returns the messages that are in no chunk yet. They stay as they are until the next Add, also after a Flush.
+func (q *Queue) Buffered() Framed { return q.buffer }
+
+// Chunks returns the number of chunks so far.
+func (q *Queue) Chunks() int { return len(q.chunks) }
+
+// Extent is some messages of a queue. Its chunks can be read while the queue grows.
+type Extent struct {
 	file   *spill.File
 	chunks []chunk
-	buffer framed // what comes after the chunks
+	buffer Framed // what comes after the chunks
 }
 
-// from returns the messages from a chunk on.
-func (q *queue) from(chunk int) extent {
-	e := extent{file: q.spool.file, chunks: q.chunks[chunk:]}
+// From returns the messages from a chunk on.
+func (q *Queue) From(chunk int) Extent {
+	e := Extent{file: q.spool.file, chunks: q.chunks[chunk:]}
 	if len(q.buffer) > 0 {
 		e.buffer = q.buffer
 	}
 	return e
 }
 
-// all is queue.all.
-func (e extent) all() iter.Seq2[[]byte, error] {
+// Chunks returns the number of its chunks.
+func (e Extent) Chunks() int { return len(e.chunks) }
+
+// All is Queue.All.
+func (e Extent) All() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		yieldAll := func(data framed) bool {
-			for message := range data.all() {
+		yieldAll := func(data Framed) bool {
+			for message := range data.All() {
 				if !yield(message, nil) {
 					return false
 				}
@@ -175,8 +191,8 @@ func (e extent) all() iter.Seq2[[]byte, error] {
 	}
 }
 
-// load reads all messages into the memory of data. No chunk is bare.
-func (e extent) load(data *framed) (err error) {
+// Load reads all messages into the memory of data. No chunk is bare.
+func (e Extent) Load(data *Framed) (err error) {
 	*data = (*data)[:0]
 	for _, c := range e.chunks {
 		*data, err = e.appendChunk(*data, c)
@@ -191,7 +207,7 @@ func (e extent) load(data *framed) (err error) {
 var compressedRooms = sync.Pool{New: func() any { return new([]byte) }}
 
 // appendChunk adds the contents of a chunk.
-func (e extent) appendChunk(dst []byte, c chunk) (_ []byte, err error) {
+func (e Extent) appendChunk(dst []byte, c chunk) (_ []byte, err error) {
 	from := len(dst)
 	dst = resized(dst, from+c.plainSize)
 	if c.isBare {
@@ -214,21 +230,21 @@ func (e extent) appendChunk(dst []byte, c chunk) (_ []byte, err error) {
 // resized returns b with a length that is no less than it has, without clearing the new bytes.
 func resized(b []byte, length int) []byte { return slices.Grow(b, length-len(b))[:length] }
 
-// framed is messages, each behind its length.
-type framed []byte
+// Framed is messages, each behind its length.
+type Framed []byte
 
-// cut returns the first message and the others.
-func (f framed) cut() (message []byte, rest framed) {
+// Cut returns the first message and the others.
+func (f Framed) Cut() (message []byte, rest Framed) {
 	size, from := binary.Uvarint(f)
 	return f[from : from+int(size)], f[from+int(size):]
 }
 
-// all is queue.all, without an error.
-func (f framed) all() iter.Seq2[[]byte, error] {
+// All is Queue.All, without an error.
+func (f Framed) All() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for rest := f; len(rest) > 0; {
 			var message []byte
-			message, rest = rest.cut()
+			message, rest = rest.Cut()
 			if !yield(message, nil) {
 				return
 			}
