@@ -7,7 +7,7 @@
 //	catalog    the definitions of tables; pgtype has their types
 //	server     connections; pgoutput has the messages of the stream
 //
-// Each package imports only those below it. What other databases need too is in internal/source/database.
+// Each package imports only those below it, and neither method imports the other. What other databases need too is in internal/source/database.
 package postgres
 
 import (
@@ -17,6 +17,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/database"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/logical"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/polling"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/tables"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
@@ -34,32 +37,32 @@ func (Driver) Accepts(o *source.Options) bool {
 	if anyScheme().MatchString(o.From) {
 		return true
 	}
-	return (o.HasValue(methodOption) || o.HasValue(publicationOption) || o.HasValue(slotOption)) && keywordString().MatchString(o.From)
+	return (o.HasValue(tables.MethodOption) || o.HasValue(tables.PublicationOption) || o.HasValue(tables.SlotOption)) && keywordString().MatchString(o.From)
 }
 
 func (Driver) Definitions() []source.Definition {
 	const group = "Postgres options"
 	return []source.Definition{
-		{Name: methodOption, Group: group, Default: byReplication, Usage: "how changes are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
-		{Name: publicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
-		{Name: tableOption, Group: group, Default: "all published tables; with select, all tables", Usage: "table to read, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
-		{Name: inheritedOption, Group: group, Default: includeInherited, Usage: "rows of tables that inherit from a table: include, which needs the method select, or omit"},
-		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
+		{Name: tables.MethodOption, Group: group, Default: tables.ByReplication, Usage: "how changes are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
+		{Name: tables.PublicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
+		{Name: tables.TableOption, Group: group, Default: "all published tables; with select, all tables", Usage: "table to read, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
+		{Name: tables.InheritedOption, Group: group, Default: tables.IncludeInherited, Usage: "rows of tables that inherit from a table: include, which needs the method select, or omit"},
+		{Name: tables.SlotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
 	}
 }
 
 func (Driver) Validate(o *source.Options) error {
-	t, err := parse(o)
+	t, err := tables.Parse(o)
 	allowed := format.Settings{Drop: o.Format.Drop}
-	if t.method == bySelect {
+	if t.Method == tables.BySelect {
 		allowed.Key = o.Format.Key
 	}
 	switch {
 	case err != nil:
 		return err
-	case t.method == bySelect && (o.HasValue(publicationOption) || o.HasValue(slotOption)):
+	case t.Method == tables.BySelect && (o.HasValue(tables.PublicationOption) || o.HasValue(tables.SlotOption)):
 		return source.Usagef("{method select} takes neither {publication} nor {slot}")
-	case t.method == byReplication && t.publication == "":
+	case t.Method == tables.ByReplication && t.Publication == "":
 		return source.Usagef("{publication} is missing; without one, use {method select}, which needs only SELECT").
 			WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it")
 	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.OnKeyChange != 0,
@@ -72,28 +75,28 @@ func (Driver) Validate(o *source.Options) error {
 func (Driver) Complete(*source.Options, string, func(string) string) {}
 
 func (Driver) Describe(o source.Options) (source.Description, error) {
-	t, err := parse(&o)
+	t, err := tables.Parse(&o)
 	if err != nil {
 		return source.Description{IsBroker: true}, err
 	}
-	d := source.Description{Name: t.tables, Service: t.service(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}
-	if t.method == byReplication {
-		d.Slot = t.slot
+	d := source.Description{Name: t.Tables, Service: t.Service(), Group: t.Group(), DefaultPrefix: tables.DefaultSchema, Account: t.Publication, IsBroker: true}
+	if t.Method == tables.ByReplication {
+		d.Slot = t.Slot
 	}
 	return d, nil
 }
 
 // Discover returns a match for each table. They must be read as a source.Group before any of them is used.
 func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Shared) ([]*source.Match, error) {
-	t, err := parse(&o)
+	t, err := tables.Parse(&o)
 	if err != nil {
 		return nil, err
 	}
-	t.address = t.address.WithMemory(limits.Memory(shared.MaxMemory))
-	if t.method == bySelect {
-		return discoverSelectable(ctx, t, o, shared)
+	t.Address = t.Address.WithMemory(limits.Memory(shared.MaxMemory))
+	if t.Method == tables.BySelect {
+		return polling.Discover(ctx, t, o, shared)
 	}
-	return discoverPublished(ctx, t, o, shared)
+	return logical.Discover(ctx, t, o, shared)
 }
 
 // Ingest adds one table. With Env.Again it does so again and again.
@@ -103,17 +106,17 @@ func (d Driver) Ingest(ctx context.Context, job *source.Job, topic string) error
 
 // Unsubscribe drops the slot that the options name, or else the one of the topic. It needs no publication.
 func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string, approve func(source.Slot) error) (name string, _ error) {
-	t, err := parse(&job.Options)
+	t, err := tables.Parse(&job.Options)
 	if err != nil {
 		return "", err
 	}
-	if job.Value(slotOption) == "" && t.publication == "" {
-		if t.slot, err = slotOfTopic(ctx, job, topic); err != nil {
+	if job.Value(tables.SlotOption) == "" && t.Publication == "" {
+		if t.Slot, err = slotOfTopic(ctx, job, topic); err != nil {
 			return "", err
 		}
 	}
-	isNamed := job.Value(slotOption) != "" || t.publication == ""
-	return t.slot, dropSlot(ctx, job.Env.Store, t, topic, isNamed, approve)
+	isNamed := job.Value(tables.SlotOption) != "" || t.Publication == ""
+	return t.Slot, logical.DropSlot(ctx, job.Env.Store, t, topic, isNamed, approve)
 }
 
 func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, error) {
@@ -131,7 +134,7 @@ func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, er
 	if m.Postgres.Select == nil {
 		return m.Postgres.Slot, nil
 	}
-	if slot := formerSlot(m.Postgres); slot != "" {
+	if slot := polling.FormerSlot(m.Postgres); slot != "" {
 		return slot, nil
 	}
 	return "", source.Usagef("the topic is read with the method select, which has no slot")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/tables"
 )
 
 func TestOptionsOfPostgres(t *testing.T) {
@@ -25,9 +26,9 @@ func TestOptionsOfPostgres(t *testing.T) {
 	} {
 		o := source.Options{From: c.from}
 		o.Format.Key = c.key
-		o.SetValue(publicationOption, c.publication)
-		o.SetValue(slotOption, c.slot)
-		o.SetValue(tableOption, c.table)
+		o.SetValue(tables.PublicationOption, c.publication)
+		o.SetValue(tables.SlotOption, c.slot)
+		o.SetValue(tables.TableOption, c.table)
 		d, _ := Driver{}.Describe(o)
 		got := d.Name + strings.Replace(d.Group, "postgres", " through", 1)
 		if err := (Driver{}).Validate(&o); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/tables"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -22,11 +23,11 @@ import (
 
 func optionsOf(db *peers.Database, method string) source.Options {
 	o := source.Options{From: db.Address()}
-	if method == bySelect {
-		o.SetValue(methodOption, method)
-		o.SetValue(tableOption, "t")
+	if method == tables.BySelect {
+		o.SetValue(tables.MethodOption, method)
+		o.SetValue(tables.TableOption, "t")
 	} else {
-		o.SetValue(publicationOption, "lake")
+		o.SetValue(tables.PublicationOption, "lake")
 	}
 	return o
 }
@@ -34,7 +35,7 @@ func optionsOf(db *peers.Database, method string) source.Options {
 func eachMethod(t *testing.T, test func(t *testing.T, server *peers.Database, method string)) {
 	t.Parallel()
 	server := peers.StartPostgres(t)
-	for _, method := range []string{byReplication, bySelect} {
+	for _, method := range []string{tables.ByReplication, tables.BySelect} {
 		t.Run(method, func(t *testing.T) { test(t, server, method) })
 	}
 }
@@ -184,7 +185,7 @@ func copyContinues(t *testing.T, server *peers.Database, method string) {
 			}
 			m, err := h.topic.Latest(t.Context())
 			h.must(err)
-			if unfinished < map[string]int{byReplication: 10, bySelect: 4}[method] || len(m.Doubts) > 0 {
+			if unfinished < map[string]int{tables.ByReplication: 10, tables.BySelect: 4}[method] || len(m.Doubts) > 0 {
 				t.Errorf("%d cycles were unfinished, want more; doubts: %v", unfinished, m.Doubts)
 			}
 		})

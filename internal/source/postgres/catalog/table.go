@@ -3,7 +3,7 @@
 //
 // Where to find it:
 //
-//   - Which Postgres migrations need no repair: migration.go; carryOver in internal/source/postgres/migration.go.
+//   - Which Postgres migrations need no repair: migration.go; carryOver in internal/source/postgres/tables/migration.go.
 package catalog
 
 import (

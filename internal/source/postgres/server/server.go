@@ -12,8 +12,8 @@
 //
 // Where to find it:
 //
-//   - How a snapshot of Postgres becomes column batches: rows.go, internal/source/postgres/copybatches.go,
-//     internal/source/postgres/batchchunk.go, internal/source/postgres/pgtype/column.go.
+//   - How a snapshot of Postgres becomes column batches: rows.go, internal/source/postgres/snapshot/copybatches.go,
+//     internal/source/postgres/snapshot/batchchunk.go, internal/source/postgres/pgtype/column.go.
 package server
 
 import (
