@@ -52,14 +52,14 @@ func (e *eraser) leavesOtherKeys(i int) bool {
 	return e.settings.LeavesOtherKeys || (e.finder.erasures[i].LeavesOtherKeys && !e.settings.HasAllKeys)
 }
 
-// deletedKeys returns, for each key of a Postgres table with messages, whether the database has deleted its row.
+// deletedKeys returns, for each key of a database table with messages, whether the database has deleted its row.
 func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Digest]bool, error) {
-	if e.m.Postgres == nil {
+	cursor := e.m.Database()
+	if cursor == nil {
 		return nil, nil
 	}
 	// Neither a resync nor the method select of release 0.5.0 names the producer of its deletes.
-	cursor := e.m.Postgres
-	hasOnlySourceDeletes := cursor.Select != nil && !cursor.Copy.Clears && e.m.EditedIn == 0 && !e.m.HasDoubt(manifest.DoubtRestored)
+	hasOnlySourceDeletes := cursor.HasUnnamedDeletes && e.m.EditedIn == 0 && !e.m.HasDoubt(manifest.DoubtRestored)
 	isDeleted, last := make(map[segments.Digest]bool), make(map[segments.Digest]segments.Position)
 	for _, h := range found {
 		file, err := e.topic.OpenSegment(ctx, h.segment())

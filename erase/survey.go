@@ -26,7 +26,7 @@ import (
 type Survey struct {
 	names   []string
 	origins []map[string]manifest.PlaceKind // for each of names
-	tables  []*manifest.Postgres            // likewise; nil unless the topic is a table of Postgres
+	tables  []*manifest.Database            // likewise; nil unless the topic is a database table
 
 	// Unread has the topics that could not be read, because they are damaged, denied or of another format.
 	Unread []string
@@ -79,14 +79,14 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 		names = append(names, name)
 	}
 	origins, errs := make([]map[string]manifest.PlaceKind, len(names)), make([]error, len(names))
-	tables := make([]*manifest.Postgres, len(names))
+	tables := make([]*manifest.Database, len(names))
 	var g errgroup.Group
 	g.SetLimit(maxScans)
 	for i, name := range names {
 		g.Go(func() error {
 			sibling, m, err := latestOf(ctx, t, name)
 			if err == nil {
-				tables[i] = m.Postgres
+				tables[i] = m.Database()
 				origins[i], err = originsIn(ctx, sibling, m)
 			}
 			errs[i] = err
@@ -110,7 +110,7 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 	return nil
 }
 
-// TopicsOfSameTable returns the other topics of a topic's Postgres table: those that it had before it was renamed, and the ones
+// TopicsOfSameTable returns the other topics of a topic's database table: those that it had before it was renamed, and the ones
 // that follow it now. The first use of a survey reads the latest version of each topic of the store.
 func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (former, present []string, _ error) {
 	if err := s.read(ctx, t); err != nil {
@@ -122,7 +122,7 @@ func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (form
 	}
 	own := s.tables[i]
 	for j, other := range s.tables {
-		isOfSameTable := j != i && other != nil && other.System == own.System && other.Slot == own.Slot && other.Table.OID == own.Table.OID
+		isOfSameTable := j != i && own.IsOfSameTable(other) && other.Slot == own.Slot
 		switch {
 		case !isOfSameTable:
 		case wasRenamed(other):
@@ -134,8 +134,8 @@ func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (form
 	return former, present, nil
 }
 
-func wasRenamed(cursor *manifest.Postgres) bool {
-	return slices.ContainsFunc(cursor.Table.Notes, topicnames.IsRenameNote)
+func wasRenamed(cursor *manifest.Database) bool {
+	return slices.ContainsFunc(cursor.Notes, topicnames.IsRenameNote)
 }
 
 func latestOf(ctx context.Context, sibling *manifest.Topic, name string) (*manifest.Topic, *manifest.Manifest, error) {

@@ -32,7 +32,8 @@ type Append struct {
 	Merged  *Merged       // the next turn of such a source, or nil
 	Types   declared.Type // of the rows, as far as their input declares them
 
-	Postgres *Postgres // the next turn of that cursor, or nil
+	Postgres       *Postgres // the next turn of that cursor, or nil
+	DatabaseCursor *Database // likewise for any other database
 
 	// EndedErasures has erased keys whose row the database has deleted or replaced since. They get Erasure.WasDeleted.
 	EndedErasures []segments.Digest
@@ -86,7 +87,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes && e.PlansBackfill+e.CommitsBackfill == "" {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && !e.hasDatabase() && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes && e.PlansBackfill+e.CommitsBackfill == "" {
 		return broken("an append without segments")
 	}
 	if err := e.followBackfill(m); err != nil {
@@ -104,7 +105,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := e.setMerged(ctx, m); err != nil {
 		return err
 	}
-	if err := e.setPostgres(m); err != nil {
+	if err := e.setDatabase(m); err != nil {
 		return err
 	}
 	m.settle(e.Settles)

@@ -78,7 +78,7 @@ var doubtRules = []doubtRule{
 	{DoubtMissedRecords, ofLog, []settles{by(jobreport.Resync)}, resync,
 		"let the source send all rows again unless it still has them, then " + runRepair},
 	{DoubtLostValue, ofLog, []settles{by(jobreport.Resync), by(jobreport.Comparison), bySnapshotUnlessMarked, byLastMark}, nil,
-		sendAgain + "; if sync reads Postgres directly, its next cycle does that. " +
+		sendAgain + "; if sync reads a database directly, its next cycle does that. " +
 			"With fold=first, neither repairs a row: delete the row in the database and insert it again, or run `compact acknowledge TOPIC lost_value`"},
 	{DoubtLateFile, ofLog, []settles{by(jobreport.Resync)}, resync, runRepair},
 	{DoubtOlderRow, ofLog, []settles{by(jobreport.Resync), byRebuildInEventOrder}, rebuildInEventOrder,
@@ -143,7 +143,7 @@ var doubtRules = []doubtRule{
 	{DoubtWrongTable, ofRows, nil, always(jobreport.Publish), runRepair + ", or wait for the next publish"},
 
 	{DoubtWrongRows, ofLog, []settles{by(jobreport.Resync), by(jobreport.Comparison), by(jobreport.Audit)}, resync,
-		runRepair + "; if sync reads Postgres directly, its next cycle does that"},
+		runRepair + "; if sync reads a database directly, its next cycle does that"},
 
 	// It usually ends with the delete of the document; see package internal/append/appender.
 	{DoubtLostUpdate, ofRows, []settles{by(jobreport.Resync), by(jobreport.ConnectorSnapshot)}, nil,

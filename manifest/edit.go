@@ -148,7 +148,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.lists, m.Quarantined, m.Doubts = lists{}, nil, nil
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	m.LastDelete = DeleteEvent{}
-	m.Postgres = nil
+	m.forgetDatabase()
 	m.LatentGaps = nil
 	m.Points = nil
 	m.Backfill, m.Locators = Backfill{}, nil

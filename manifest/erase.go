@@ -155,6 +155,7 @@ func (e Erase) apply(ctx context.Context, m *Manifest) error {
 		keys = append(keys, put(k))
 	}
 	m.ErasedIn, m.ExpiredBefore = m.Version, m.Version
+	m.forgetCopiedKey()
 	if err := m.recordMerged(ctx, e.Was); err != nil {
 		return err
 	}

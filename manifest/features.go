@@ -55,6 +55,7 @@ var features = []feature{
 	postgresMoney,
 	postgresBackfill,
 	postgresSelect,
+	databaseCursor,
 	consistentPoints,
 	exactTypes,
 	sortedSources,

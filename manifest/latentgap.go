@@ -81,7 +81,7 @@ func (m *Manifest) noteInexactValues() {
 
 // noteGapForHistory makes only the history suspect, if there is one. The rows of the main topic are right, so it stays healthy.
 func (m *Manifest) noteGapForHistory(kind DoubtKind, reason string) {
-	if m.Postgres == nil && m.History.State != HistoryNone {
+	if m.Database() == nil && m.History.State != HistoryNone {
 		m.History.LogDoubt = LogDoubt{kind, m.Version}
 		return
 	}
@@ -110,7 +110,7 @@ func (m *Manifest) gapOfResync(base *Manifest, e Append) string {
 		}
 	}
 	hasDifferences := m.Last != base.Last || base.HasDoubt(DoubtResync) // earlier commits may have had them all
-	if base.Postgres != nil && m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && hasDifferences {
+	if base.Database() != nil && m.Database().IsKeyless() && hasDifferences {
 		return "the table has no key, so a resync may have recorded a delete and an insert of rows that have not changed"
 	}
 	return ""

@@ -146,8 +146,9 @@ type Manifest struct {
 	// Merged are the sources that have all partitions of a topic of Kafka or Pulsar. The one that was committed last is at the end.
 	Merged []Merged `json:"merged,omitempty"`
 
-	// Postgres is the cursor of the table of Postgres that fills the topic, or nil.
-	Postgres *Postgres `json:"postgres,omitempty"`
+	// The cursor of the database table that fills the topic is one of these, or there is none. The method Database answers for both.
+	Postgres       *Postgres `json:"postgres,omitempty"`
+	DatabaseCursor *Database `json:"database,omitempty"`
 
 	// Points are the entries from the horizon on at which tables may be published, in order (see points.go).
 	Points []Point `json:"points,omitempty"`

@@ -33,7 +33,7 @@ const maxPoints = 64
 var consistentPoints = feature{name: "consistent_points", need: byWriters, isUsed: func(m *Manifest) bool { return len(m.Points) > 0 }}
 
 // AwaitsSnapshot reports whether the topic is in the first snapshot of its source, and so has no consistent state yet.
-func (m *Manifest) AwaitsSnapshot() bool { return m.Postgres != nil && len(m.Points) == 0 }
+func (m *Manifest) AwaitsSnapshot() bool { return m.Database() != nil && len(m.Points) == 0 }
 
 // PointThrough returns the last point that is not after an entry, or false if there is none.
 func (m *Manifest) PointThrough(entry segments.Position) (Point, bool) {
@@ -58,9 +58,10 @@ func (m *Manifest) HorizonPoint() (Point, bool) {
 	return p, true
 }
 
-// isInsideImport reports whether the cursor of Postgres is inside a snapshot, a repair or a transaction of the database.
+// isInsideImport reports whether the cursor of a table is inside a snapshot, a repair or a transaction of the database.
 func (m *Manifest) isInsideImport() bool {
-	return m.Postgres != nil && (m.Postgres.Copy.IsActive || m.Postgres.Changes > 0)
+	d := m.Database()
+	return d != nil && (d.IsCopying || d.IsInsideTransaction)
 }
 
 // lastPoint returns the point at the end of the topic that a resync has filled, or false if there is none. e can be nil.
@@ -72,18 +73,18 @@ func (e *Takeover) lastPoint() (Point, bool) {
 	return p, ok && p.Through == e.From.MaxRead
 }
 
-// abandonsImport reports whether a resync from another kind of source ends an import from Postgres that is not complete.
+// abandonsImport reports whether a resync from another kind of source ends an import from a database that is not complete.
 // Nothing would complete it, so the tables would wait for ever. e can be nil.
 func (e *Takeover) abandonsImport(m *Manifest) bool {
-	return e != nil && e.From.Postgres == nil && (m.AwaitsSnapshot() || m.isInsideImport())
+	return e != nil && e.From.Database() == nil && (m.AwaitsSnapshot() || m.isInsideImport())
 }
 
 // keepHorizon makes the horizon a point if the append brings points to a topic that was compacted without them. Its tables
 // have that state already, and could not be purged or repaired otherwise until the source is at a point. m is still unchanged.
 func (e Append) keepHorizon(m *Manifest) {
 	_, isTaken := e.Takeover.lastPoint()
-	bringsPoints := e.Postgres != nil || e.ConsistentAt != "" || isTaken
-	if bringsPoints && m.Postgres == nil && len(m.Points) == 0 && !m.Horizon.IsNone() {
+	bringsPoints := e.hasDatabase() || e.ConsistentAt != "" || isTaken
+	if bringsPoints && m.Database() == nil && len(m.Points) == 0 && !m.Horizon.IsNone() {
 		m.Points = []Point{{Through: m.Horizon, Version: m.Version}}
 	}
 }
@@ -91,7 +92,7 @@ func (e Append) keepHorizon(m *Manifest) {
 // notePoint adds the point that the append has reached, if any. m has the rest of the append already.
 func (e Append) notePoint(m *Manifest) {
 	if e.Takeover.abandonsImport(m) {
-		m.Postgres = nil
+		m.forgetDatabase()
 		m.Points = nil
 	}
 	if m.MaxRead.Before(e.After) {
@@ -112,7 +113,7 @@ func (e Append) notePoint(m *Manifest) {
 // after it, its rows would not be published until the source changes.
 func (e Append) endsOtherWork(m *Manifest) bool {
 	switch {
-	case e.Postgres != nil, m.MaxRead != m.Last:
+	case e.hasDatabase(), m.MaxRead != m.Last:
 		return false
 	case m.isInsideImport():
 		return false // the point at the end of the import includes these rows

@@ -199,15 +199,3 @@ func (m *Manifest) postgresTurn() int64 {
 	}
 	return m.Postgres.Turn
 }
-
-// setPostgres stores the cursor of the append, if it has one.
-func (e Append) setPostgres(m *Manifest) error {
-	if e.Postgres == nil {
-		return nil
-	}
-	if turn := m.postgresTurn(); e.Postgres.Turn != turn+1 {
-		return conflict("its cursor of Postgres is at turn %d, not %d", turn, e.Postgres.Turn-1)
-	}
-	m.Postgres = e.Postgres.Clone()
-	return nil
-}

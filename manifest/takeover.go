@@ -119,10 +119,7 @@ func (e *Takeover) takeLogs(m *Manifest, taken map[string]Source) {
 		m.Merged = append(m.Merged, s)
 	}
 	m.LastLog = cmp.Or(e.From.LastLog, m.LastLog)
-	if next := e.From.Postgres.Clone(); next != nil {
-		next.Turn = m.postgresTurn() + 1
-		m.Postgres = next
-	}
+	m.takeDatabase(e.From)
 }
 
 // takeFeatures names the features that the reading of the other topic needs.

@@ -207,7 +207,7 @@ func (r *Rebinding) ChangedKeys() string {
 // AllowsResync reports whether a resync with some options can correct the topic. The differences between two states are changes of
 // rows, so in an event table any other events that are wrong or missing would stay so.
 func (r *Rebinding) AllowsResync(o *Options, version *manifest.Manifest) bool {
-	return !version.IsEventTable() || o.Snapshot || version.Postgres != nil || r.Memory.HasEvents()
+	return !version.IsEventTable() || o.Snapshot || version.Database() != nil || r.Memory.HasEvents()
 }
 
 // ErrReplaced ends the refusal of a source that another one has replaced. A repair cannot know which of them is right, so it asks.
@@ -349,5 +349,5 @@ func HasOtherRows(ctx context.Context, m *manifest.Manifest) (bool, error) {
 	}
 	// Releases up to 0.5.0 have noted only imports, in the same way as the rows of an earlier source.
 	b, err := parseBinding(text, m)
-	return b.HasOthers && m.Postgres == nil && !m.HasDoubt(manifest.DoubtOtherSource) && !m.HasDoubt(manifest.DoubtResync), err
+	return b.HasOthers && m.Database() == nil && !m.HasDoubt(manifest.DoubtOtherSource) && !m.HasDoubt(manifest.DoubtResync), err
 }

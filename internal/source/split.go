@@ -97,7 +97,7 @@ func SplitCount(bytes int64, tasks int) int {
 func (m *Match) splitter() (Splitter, error) {
 	splitter, ok := m.Source.(Splitter)
 	if !ok {
-		return nil, Usagef("only files and tables of Postgres can be backfilled")
+		return nil, Usagef("only files and database tables can be backfilled")
 	}
 	return splitter, nil
 }

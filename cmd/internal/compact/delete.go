@@ -331,9 +331,9 @@ func warnOfSubscriptions(s *program.Session, m *manifest.Manifest) {
 		s.Log.Warn("Pulsar keeps all new messages until you run `compact unsubscribe` with --pulsar-subscription",
 			"topic", m.Name, "subscriptions", m.Subscriptions())
 	}
-	if m.Postgres != nil && m.Postgres.Select == nil {
+	if table := m.Database(); table.HoldsLog() {
 		s.Log.Warn("if no sync reads the slot any more, Postgres keeps its log until you run `compact unsubscribe` with --slot",
-			"topic", m.Name, "slot", m.Postgres.Slot)
+			"topic", m.Name, "slot", table.Slot)
 	}
 }
 

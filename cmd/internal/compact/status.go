@@ -125,8 +125,8 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 		Settings:         m.Settings,
 		Quarantined:      append([]manifest.Quarantined{}, m.Quarantined...), // [], not null
 	}
-	if m.Postgres != nil {
-		st.Notes = m.Postgres.Table.Notes
+	if table := m.Database(); table != nil {
+		st.Notes = table.Notes
 	}
 	st.Originals, st.Compacted = tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals())
 	st.Compacted.LiveRows = new(m.CompactedTotals().Live)

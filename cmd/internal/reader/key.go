@@ -91,10 +91,10 @@ func (src *source) warnOfShape(ctx context.Context, s *program.Session, keys ...
 	}
 }
 
-// currentSpelling returns the spelling of the topic's keys. A topic of Postgres remembers none, and its log can have the keys of several
+// currentSpelling returns the spelling of the topic's keys. The topic of a database table remembers none, and its log can have the keys of several
 // primary keys, so there it is that of a row.
 func (src *source) currentSpelling(ctx context.Context) (keyspell.Spelling, error) {
-	if src.Snapshot().Postgres == nil {
+	if src.Snapshot().Database() == nil {
 		return reading.Spelling(ctx, src.topic, src.Snapshot())
 	}
 	r, err := readerlib.Open(ctx, src.topic, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(src.StoredVersion()), HeadersOnly: true})

@@ -27,7 +27,7 @@ func (r *run) whyNoSource() string {
 		return r.NoMatch
 	}
 	m := r.seen
-	hasOnlyCurrentRows := m.Postgres != nil || r.Match.Options.Snapshot
+	hasOnlyCurrentRows := m.Database() != nil || r.Match.Options.Snapshot
 	departing, _ := r.Match.Source.(source.Departing)
 	switch {
 	case departing != nil && departing.IsGone():
@@ -36,7 +36,7 @@ func (r *run) whyNoSource() string {
 		return "the source has only its current rows, and the topic's fold keeps earlier ones"
 	case m.ExpiredRows() > 0 && !hasOnlyCurrentRows && !fold.Of(m.Settings).IsPlain():
 		return "values have expired, which the topic's fold would take from the source again"
-	case m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && m.ErasedIn > 0:
+	case m.Database().IsKeyless() && m.ErasedIn > 0:
 		return "rows were erased, and without a key they cannot be told from missing ones"
 	case m.HasDoubt(manifest.DoubtRestored):
 		return "a restore has undone changes of the source"
@@ -52,7 +52,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	}
 	followed := now
 	hasGap := func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLogGap && d.Version > r.seen.Version }
-	if now.Postgres != nil && slices.ContainsFunc(now.Doubts, hasGap) { // the catch-up has repaired what the log had missed
+	if now.Database() != nil && slices.ContainsFunc(now.Doubts, hasGap) { // the catch-up has repaired what the log had missed
 		followed = r.seen
 	}
 	r.seen = now
@@ -122,7 +122,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 
 // isVolatile reports whether a second import of the same snapshot finds changes, as it does for a view with now().
 func (r *run) isVolatile(ctx context.Context) bool {
-	if r.seen.Postgres == nil || r.seen.Postgres.Select == nil {
+	if table := r.seen.Database(); table == nil || !table.IsPolled {
 		return false
 	}
 	if CheckNoBackfill(ctx, r.Topic) != nil {
@@ -133,9 +133,9 @@ func (r *run) isVolatile(ctx context.Context) bool {
 }
 
 // compareRows compares what a source has in common with its topic. Positions and times are assigned by each import, and so are the keys
-// of a Postgres table that has none.
+// of a database table that has none.
 func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison, error) {
-	hasOwnKeys := r.seen.Postgres == nil || len(r.seen.Postgres.Table.KeyColumns) > 0
+	hasOwnKeys := !r.seen.Database().IsKeyless()
 	c := r.newComparison(func(name string) bool {
 		if name == keyColumn {
 			return hasOwnKeys
@@ -224,7 +224,7 @@ func (r *run) pendingRows(ctx context.Context, now *manifest.Manifest, keys [][]
 
 // changingKeys returns the keys that a source without a position may have changed while it was read again.
 func (r *run) changingKeys(ctx context.Context, before *manifest.Manifest) (keySet, error) {
-	if before.Postgres != nil || r.isStopped {
+	if before.Database() != nil || r.isStopped {
 		return nil, nil
 	}
 	after, err := r.catchUp(ctx)

@@ -113,7 +113,7 @@ const layout = 2
 func basisOf(ctx context.Context, m *manifest.Manifest) (string, error) {
 	reading, readingErr := m.Reading(ctx)
 	binding, bindingErr := m.Binding(ctx)
-	text, err := json.Marshal([]any{layout, m.Settings.AsStored(), reading, binding, m.Postgres})
+	text, err := json.Marshal([]any{layout, m.Settings.AsStored(), reading, binding, m.Database()})
 	return fmt.Sprintf("%.16x", sha256.Sum256(text)), errors.Join(readingErr, bindingErr, err)
 }
 

@@ -32,6 +32,7 @@ type part struct {
 	Ledgers    []segments.Ledger       `json:"ledgers,omitempty"`
 	Sources    []manifest.Source       `json:"sources,omitempty"`
 	Postgres   *manifest.Postgres      `json:"postgres,omitempty"`
+	Database   *manifest.Database      `json:"database,omitempty"`
 	Reading    manifest.Reading        `json:"reading"`
 	Types      declared.Type           `json:"types,omitzero"`
 	Doubts     []manifest.Doubt        `json:"doubts,omitempty"`
@@ -67,7 +68,7 @@ type heldRejects struct {
 func (p *part) addEdit(edit manifest.Edit) error {
 	e, isAppend := edit.(manifest.Append)
 	next := part{
-		Segments: e.Segments, Ledgers: e.Ledgers, Postgres: e.Postgres, Types: e.Types, Doubts: e.Doubts, LatentGaps: e.LatentGaps,
+		Segments: e.Segments, Ledgers: e.Ledgers, Postgres: e.Postgres, Database: e.DatabaseCursor, Types: e.Types, Doubts: e.Doubts, LatentGaps: e.LatentGaps,
 		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, HasEventNanos: e.HasEventNanos, HasColumnChecksums: e.HasColumnChecksums,
 	}
 	p.Doubts = slices.DeleteFunc(p.Doubts, func(d manifest.Doubt) bool { return slices.Contains(e.Settles.Kinds, d.Kind) })
@@ -80,7 +81,7 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	// What is left must be empty, so that a new field of Append cannot get lost.
 	e.Segments, e.Ledgers, e.Postgres, e.Types, e.Doubts, e.LatentGaps = nil, nil, nil, declared.Type{}, nil, nil
 	e.Snapshots, e.HasEventNanos, e.HasColumnChecksums, e.Sources, e.Reading = nil, false, false, nil, manifest.Reading{}
-	e.After, e.ProducerCutoff, e.Settles = segments.Position{}, 0, manifest.Settle{}
+	e.After, e.ProducerCutoff, e.Settles, e.DatabaseCursor = segments.Position{}, 0, manifest.Settle{}, nil
 	e.CopiedFrom = segments.Null[manifest.Version]{} // any erasure makes the plan void
 	if !slices.ContainsFunc(next.Segments, func(s manifest.Segment) bool { return s.Info.Counts.Inexact > 0 }) {
 		e.LostValues.AreHidden = false // there are none
@@ -110,7 +111,7 @@ func (p *part) add(next *part) {
 		last.Last, last.LastRow, last.LastAt = l.Last, l.LastRow, l.LastAt
 		last.MaxPublish, last.Continued = max(last.MaxPublish, l.MaxPublish), last.Continued || l.Continued
 	}
-	p.Postgres = cmp.Or(next.Postgres, p.Postgres)
+	p.Postgres, p.Database = cmp.Or(next.Postgres, p.Postgres), cmp.Or(next.Database, p.Database)
 	p.Types = p.Types.Join(next.Types).Bounded()
 	for _, d := range next.Doubts {
 		if !slices.ContainsFunc(p.Doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
@@ -175,7 +176,11 @@ func (p *part) edit(base *manifest.Manifest) manifest.Append {
 		e.Settles = manifest.Settle{Kinds: p.Settled, Through: base.Backfill.PlannedIn}
 	}
 	if e.Postgres != nil {
-		e.Postgres.Turn = base.Postgres.Turn + 1
+		e.Postgres.Turn = base.Database().Turn + 1
+	}
+	if p.Database != nil {
+		e.DatabaseCursor = new(*p.Database)
+		e.DatabaseCursor.Turn = base.Database().Turn + 1
 	}
 	return e
 }

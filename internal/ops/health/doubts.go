@@ -37,10 +37,10 @@ func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 func explainAll(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 	doubts := Explain(m.Doubts, m.Name, synced)
 	for i, d := range doubts {
-		if m.IsEventTable() && m.Postgres == nil && m.RepairFor(d.Kind) == jobreport.Resync {
+		if m.IsEventTable() && m.Database() == nil && m.RepairFor(d.Kind) == jobreport.Resync {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
-		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
+		if d.Kind == manifest.DoubtLogGap && m.Database() != nil {
 			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy + synced.Fill(", or for all topics `compact acknowledge --all log_gap`", "")
 		}
 	}
@@ -56,13 +56,13 @@ func FoldOf(s manifest.Settings) string {
 	return fmt.Sprintf("fold=%s order=%s", cmp.Or(s.Fold, "last"), order)
 }
 
-// rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
+// rowsAfterGap begins the remedy for a gap in the log of a database table with what has become of its rows.
 func rowsAfterGap(m *manifest.Manifest) string {
 	filter := noteOf(m, names.IsRowFilterNote)
 	switch {
 	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
 		return ""
-	case m.Postgres.Copy.IsActive:
+	case m.Database().IsCopying:
 		return "the next cycles repair the current rows; "
 	case filter != "":
 		return filter + ". If it should have more rows, correct the publication, and sync again. Apart from that, "

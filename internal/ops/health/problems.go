@@ -201,27 +201,32 @@ func (j *judge) addLostTable(s lag.Source) {
 		return
 	}
 	p := Problem{Kind: Gone, Cause: LostTable, Subject: j.subjectOf(s), Title: "The table no longer changes", Action: Acknowledge}
-	p.Summary = "the table was dropped, or has become a partition"
+	p.Summary = cmp.Or(noteOf(j.Version, names.IsLostNote), "the table was dropped, or has become a partition")
 	p.Remedy = "check the queries that use it. The topic keeps its last rows, unless you run `compact delete TOPIC --retire`"
 	if note := noteOf(j.Version, names.IsRenameNote); note != "" {
 		p.Kind, p.Summary = Renamed, note
 		p.Remedy = "move your queries to the topic with the new name, if there is one. This topic keeps its last rows, unless you run `compact delete TOPIC --retire`"
 	}
-	p.Text = "In Postgres, " + p.Summary + "."
+	engine := "the database"
+	if table := j.Version.Database(); table != nil {
+		engine = table.Engine
+	}
+	p.Text = "In " + engine + ", " + p.Summary + "."
 	p.Remedy = j.commands.Fill(p.Remedy, p.Topic)
 	j.add(p, p.Kind)
 }
 
-// noteOf returns the first note of a kind about the Postgres table of a topic, or "".
+// noteOf returns the first note of a kind about the database table of a topic, or "".
 func noteOf(m *manifest.Manifest, isOfKind func(string) bool) string {
-	if m.Postgres == nil {
+	table := m.Database()
+	if table == nil {
 		return ""
 	}
-	at := slices.IndexFunc(m.Postgres.Table.Notes, isOfKind)
+	at := slices.IndexFunc(table.Notes, isOfKind)
 	if at < 0 {
 		return ""
 	}
-	return m.Postgres.Table.Notes[at]
+	return table.Notes[at]
 }
 
 func (j *judge) addDoubts() {

@@ -79,7 +79,7 @@ func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []man
 		}
 	}
 	isGone := false
-	if seen.Postgres != nil && (len(kinds) == 0 || slices.Contains(kinds, health.Gone) || slices.Contains(kinds, health.Renamed)) {
+	if seen.Database() != nil && (len(kinds) == 0 || slices.Contains(kinds, health.Gone) || slices.Contains(kinds, health.Renamed)) {
 		if isGone, err = lag.AcknowledgeGone(ctx, t.Objects(), t.Name()); err != nil {
 			return Acknowledged{}, err
 		}

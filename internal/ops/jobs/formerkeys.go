@@ -10,7 +10,7 @@ import (
 
 // formerSpellers returns a speller for each such topic.
 func (s *speller) formerSpellers(ctx context.Context) (all []*speller, _ error) {
-	if s.survey == nil || s.newest.Postgres == nil {
+	if s.survey == nil || s.newest.Database() == nil {
 		return nil, nil
 	}
 	names, _, err := s.survey.TopicsOfSameTable(ctx, s.topic)

@@ -28,10 +28,10 @@ func (s *speller) compositeForm() string {
 	return "{" + strings.Join(members, ",") + "}"
 }
 
-// checkForm returns ErrKeyForm if the topic is a Postgres table with a composite key, and one of the keys lacks that form.
+// checkForm returns ErrKeyForm if the topic is a database table with a composite key, and one of the keys lacks that form.
 func (s *speller) checkForm(ctx context.Context, keys []typedKey) error {
 	form := s.compositeForm()
-	if form == "" || s.newest.Postgres == nil {
+	if form == "" || s.newest.Database() == nil {
 		return nil
 	}
 	binding, err := source.BindingOf(ctx, s.newest)

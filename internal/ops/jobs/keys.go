@@ -110,7 +110,7 @@ func (s *speller) load(ctx context.Context) (err error) {
 	if s.spelling, err = reading.Spelling(ctx, s.topic, s.newest); err != nil {
 		return err
 	}
-	s.normalize, s.hasEvents = s.spelling.Normalize, len(memory.Keys) > 0 || memory.HasEvents() || s.newest.Postgres != nil
+	s.normalize, s.hasEvents = s.spelling.Normalize, len(memory.Keys) > 0 || memory.HasEvents() || s.newest.Database() != nil
 	if memory.Spelling == "" { // the keys may not be made of columns, and then 17 is not {"id":17}
 		s.normalize = keyspell.AsWritten.Normalize
 	}

@@ -210,8 +210,8 @@ var otherKeyHeaders = []string{"__debezium.oldkey", "__debezium.newkey"}
 
 // findMoves returns the moves from and to some keys. If there can be any, it reads the headers of the whole log.
 func (s *speller) findMoves(ctx context.Context, logs map[string]*keyLog, keys []string) (moves []move, _ error) {
-	cursor := s.newest.Postgres
-	hasPartitions := cursor != nil && !slices.Equal(cursor.Table.PartOIDs, []uint32{cursor.Table.OID})
+	cursor := s.newest.Database()
+	hasPartitions := cursor != nil && cursor.HasPartitions
 	byID, byPosition := make(map[segments.ChangeID][]*loggedMessage), make(map[segments.Position]*loggedMessage)
 	for _, key := range keys {
 		for i := range logs[key].messages {

@@ -24,7 +24,7 @@ func (t *task) see(ctx context.Context, m *manifest.Manifest) {
 	t.seen = &manifest.Manifest{
 		Name: m.Name, Kind: m.Kind, Time: m.Time, Origin: m.Origin, Merged: m.Merged,
 		Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts,
-		Unfolded: m.IsEventTable(), Postgres: m.Postgres, // they decide the remedies
+		Unfolded: m.IsEventTable(), DatabaseCursor: m.Database(), // they decide the remedies
 		Audits: m.Audits,
 	}
 	if !t.isWatched() {

@@ -192,7 +192,7 @@ func (t *task) hasOnlyBeenRefused(ctx context.Context) bool {
 	if m == nil {
 		m, _ = t.latest(ctx) // the look reports an error
 	}
-	return m != nil && m.Last.IsNone() && m.Postgres == nil && t.mark.table == 0
+	return m != nil && m.Last.IsNone() && m.Database() == nil && t.mark.table == 0
 }
 
 // hasReadMuch reports whether the task has read more than it may keep while it waits, since a thousand tasks may wait.

@@ -57,7 +57,7 @@ func (s *spec) check(earlier []*spec) (err error) {
 	case s.isPattern() && s.topic != "" && (stars != s.pattern.NumSubexp() || strings.Contains(s.Name, "?")):
 		return errors.New("each match gets a topic of its own, so topic needs a * for each * of the pattern, which must have no ?; or leave topic out")
 	case !s.isPattern() && stars > 0:
-		return errors.New("topic has a *, but the source is no folder, and no pattern of topics of Kafka or Pulsar, or of tables of Postgres")
+		return errors.New("topic has a *, but the source is no folder, and no pattern of topics of Kafka or Pulsar, or of database tables")
 	case s.to != "" && !s.publishes:
 		return errors.New("to names a table, but publish is false")
 	case s.to != "" && !s.isSingle() && !strings.Contains(s.to, "*"):

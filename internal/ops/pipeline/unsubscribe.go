@@ -194,8 +194,8 @@ func (hs Holds) mayHaveReadSince(ctx context.Context, m *manifest.Manifest, vers
 	if err != nil {
 		return true
 	}
-	if m.Postgres != nil && then.Postgres != nil {
-		return m.Postgres.Position != then.Postgres.Position
+	if is, was := m.Database(), then.Database(); is != nil && was != nil {
+		return is.Position != was.Position
 	}
 	return m.Last != then.Last
 }
@@ -295,7 +295,7 @@ func (hs Holds) Retire(ctx context.Context, h lag.Hold) (isRemoved bool, stays s
 // ReadByHand keeps the hold of a topic off the list of problems, because an import outside of any sync has just read it.
 func (hs Holds) ReadByHand(ctx context.Context, m *manifest.Manifest) error {
 	id := lag.HoldIn(m).ID
-	if id == "" && m.Postgres == nil {
+	if id == "" && m.Database() == nil {
 		return nil
 	}
 	return lag.ReadByHand(ctx, hs.Store, m.Name, id)

@@ -176,7 +176,7 @@ func (j *Job) lookBefore(ctx context.Context, topics []string) (isSuspect map[st
 			continue
 		}
 		isSuspect[name] = m.IsSuspect()
-		comparesAll := m.Postgres != nil && (m.HasDoubt(manifest.DoubtWrongRows) || m.HasDoubt(manifest.DoubtLostValue))
+		comparesAll := m.Database() != nil && (m.HasDoubt(manifest.DoubtWrongRows) || m.HasDoubt(manifest.DoubtLostValue))
 		if comparesAll && m.EditedIn != 0 && j.File != nil && !j.Env.DryRun {
 			if err := j.Confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
 				return nil, err

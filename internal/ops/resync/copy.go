@@ -73,7 +73,7 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 		return c, nil
 	case err != nil:
 		return c, err
-	case p.wanted.Postgres != nil && p.wanted.Postgres.Copy.IsActive:
+	case p.wanted.Database() != nil && p.wanted.Database().IsCopying:
 		return c, fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
 	case match.Options.Format.Name == format.PulsarOffload:
 		err = p.findLostLedgers(ctx)

@@ -149,7 +149,7 @@ func newerIf(isNewer bool) age {
 func (c *cursors) ageOf(ctx context.Context, at place, rec *format.Record, e manifest.Erasure) (age, error) {
 	m := c.version
 	switch {
-	case m.Postgres != nil: // the record is the present row
+	case m.Database() != nil: // the record is the present row
 		return newerIf(e.WasDeleted), nil
 	case at.isOfExport():
 		return older, nil

@@ -62,7 +62,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	if err != nil {
 		return false, err
 	}
-	if !s.hasPositions && s.version.Postgres == nil {
+	if !s.hasPositions && s.version.Database() == nil {
 		s.tagIfHeldBack(m, at, state)
 	}
 	if state == unread || rec.Truncates != nil {
@@ -103,7 +103,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		return false, err
 	}
 	omits := age != newer && !isHeld(&held, m)
-	if s.version.Postgres != nil { // the record is the current row, so any value that the key holds shows that it came back
+	if s.version.Database() != nil { // the record is the current row, so any value that the key holds shows that it came back
 		omits = omits && !fold.HasValue(&held)
 	}
 	if !omits {

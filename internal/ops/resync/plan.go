@@ -40,7 +40,7 @@ func (p *plan) inspect(ctx context.Context) error {
 	if p.wanted.MaxRead != p.wanted.Last {
 		return fmt.Errorf("%w: the source ends within a transaction; try again when that has ended", ErrRefused)
 	}
-	if p.base.Postgres.IsAfter(p.wanted.Postgres) {
+	if p.base.Database().IsAfter(p.wanted.Database()) {
 		return fmt.Errorf("%w: a cycle has brought the topic beyond the snapshot of the resync", manifest.ErrConflict)
 	}
 	name := p.base.LogName(p.match.Options.Source)
@@ -114,7 +114,7 @@ func (p *plan) incomplete() string {
 		return "the source no longer has " + p.gaps.Lost
 	case p.wanted.HasDoubt(manifest.DoubtBeginning):
 		return "the source no longer has its beginning, and no complete snapshot since"
-	case p.match.Options.Snapshot, p.isOfAudit && p.base.Postgres != nil: // it has all rows that there are
+	case p.match.Options.Snapshot, p.isOfAudit && p.base.Database() != nil: // it has all rows that there are
 		return ""
 	case p.binding.Next.HasOthers || p.binding.HasMoved():
 		return "the topic also has rows from other inputs, or from a resync that kept them"
@@ -250,7 +250,7 @@ func (p *plan) changesKeys() bool {
 
 // logGap says why the log may not have each change of the source once and in order, although the held-back ones were appended.
 func (p *plan) logGap(d ingest.Differences) string {
-	showsEvents := p.base.IsEventTable() && p.base.Postgres == nil && !p.match.Options.Snapshot
+	showsEvents := p.base.IsEventTable() && p.base.Database() == nil && !p.match.Options.Snapshot
 	switch {
 	case p.isRecreated:
 		return "the source was created again, and a resync has taken only the last state of its records"
@@ -262,7 +262,7 @@ func (p *plan) logGap(d ingest.Differences) string {
 		return "a file was rewritten, and a resync has recorded only the net effect of its new lines"
 	case p.skipsRecords:
 		return "the source has removed records before they were read, and a resync has gone on without them"
-	case p.wanted.Postgres == nil && p.wanted.LatentGaps[manifest.ForHistory] != "" && p.result.Added+p.result.Changed > 0:
+	case p.wanted.Database() == nil && p.wanted.LatentGaps[manifest.ForHistory] != "" && p.result.Added+p.result.Changed > 0:
 		return p.wanted.LatentGaps[manifest.ForHistory] // some of the differences may be inexact, and have no mark
 	case showsEvents && p.result.Added+p.result.Changed+p.result.Deleted > 0:
 		return "a resync has recorded differences in place of the events of the source"
@@ -333,8 +333,8 @@ func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 		return p.hadBeginning && !losesRows
 	case manifest.DoubtLostValue: // marked rows raise it themselves if they are copied
 		return true
-	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one
-		return p.wanted.Postgres == nil
+	case manifest.DoubtLogGap: // the source of a database raises it in the scratch topic on behalf of the real one
+		return p.wanted.Database() == nil
 	}
 	return false
 }

@@ -165,11 +165,11 @@ func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
 	return err == nil && !m.IsSuspect(), err
 }
 
-// catchUpWithBothDrops adds the backlog of Postgres after a change of drop. Unlike other sources, a database sends its changes
+// catchUpWithBothDrops adds the backlog of a database after a change of drop. Unlike other sources, a database sends its changes
 // only once, and the resync reads just a snapshot. If the import fails, the scratch topic reports the gap.
 func (r *run) catchUpWithBothDrops(ctx context.Context) error {
 	m, err := r.topic.Latest(ctx)
-	if err != nil || m.Postgres == nil {
+	if err != nil || m.Database() == nil {
 		return err
 	}
 	binding, err := r.match.Rebind(ctx, m)

@@ -16,7 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The rows of a Postgres table without a key get generated keys: a digest of their values, followed by where they were read. A second
+// The rows of a database table without a key get generated keys: a digest of their values, followed by where they were read. A second
 // snapshot thus gives each row a new key, and a comparison by key would replace them all. So each wanted row first takes the key of a stored
 // row with the same digest, if one is left.
 //
@@ -25,12 +25,8 @@ import (
 
 // hasGeneratedKeys reports whether two versions are of the same table without a key. After an erasure, the sieve relies on the new keys.
 func hasGeneratedKeys(base, wanted *manifest.Manifest) bool {
-	was, now := base.Postgres, wanted.Postgres
-	if was == nil || now == nil || base.ErasedIn > 0 {
-		return false
-	}
-	isSameTable := was.System == now.System && was.Table.OID == now.Table.OID
-	return isSameTable && len(was.Table.KeyColumns)+len(now.Table.KeyColumns) == 0
+	was, now := base.Database(), wanted.Database()
+	return was.IsKeyless() && now.IsKeyless() && was.IsOfSameTable(now) && base.ErasedIn == 0
 }
 
 // wantedMessages yields the messages of the scratch topic, whose latest version is wanted, with the keys under which they are compared.

@@ -10,7 +10,7 @@ const (
 	Resync            Job = iota + 1 // the whole source was read again, and the differences were appended
 	Export                           // a complete export without rejects has become the state of the topic
 	ConnectorSnapshot                // a change stream has sent all its rows again
-	Comparison                       // the topic is compared with a snapshot of its Postgres table
+	Comparison                       // the topic is compared with a snapshot of its database table
 	Rebuild                          // the compacted view was computed again under the current fold and order
 	FoldRestored                     // the fold and order are again those under which all rows were compacted
 	DeleteColumnFound                // inputs have had all columns of delete-when

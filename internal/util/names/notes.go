@@ -19,3 +19,11 @@ func RowFilterNote(publication string) string { return rowFilterLacks + publicat
 
 // IsRowFilterNote reports whether RowFilterNote has made a note.
 func IsRowFilterNote(note string) bool { return strings.HasPrefix(note, rowFilterLacks) }
+
+const droppedOrRenamed = " was dropped or renamed"
+
+// LostNote returns the note that a topic stores if its table is gone, and its database does not tell why.
+func LostNote(table string) string { return "the table " + table + droppedOrRenamed }
+
+// IsLostNote reports whether LostNote has made a note.
+func IsLostNote(note string) bool { return strings.HasSuffix(note, droppedOrRenamed) }

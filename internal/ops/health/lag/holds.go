@@ -52,8 +52,8 @@ func ParseHoldKey(key string) (name, from string, isHold bool) {
 
 // HoldIn returns the hold through which a version of a topic was read, or the zero value. It lacks the addresses.
 func HoldIn(m *manifest.Manifest) Hold {
-	if pg := m.Postgres; pg != nil && pg.Select == nil {
-		return Hold{ID: source.SlotID(pg.System, pg.Slot), Name: pg.Slot}
+	if table := m.Database(); table.HoldsLog() {
+		return Hold{ID: source.SlotID(table.Log, table.Slot), Name: table.Slot}
 	}
 	for _, s := range m.Merged {
 		if s.Pulsar != nil {
