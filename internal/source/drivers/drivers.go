@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/connection"
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
 	"github.com/ledgerfold/ledgerfold/internal/source/kafka"
+	"github.com/ledgerfold/ledgerfold/internal/source/mysql"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
@@ -20,6 +21,7 @@ import (
 // table has all drivers. The first one that accepts options gets them.
 var table = []source.Driver{
 	postgres.Driver{},
+	mysql.Driver{},
 	broker.Driver{},
 	kafka.Driver{},
 	pulsar.Offload{},

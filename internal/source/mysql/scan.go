@@ -1,0 +1,280 @@
+package mysql
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/mysql/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/mysql/server"
+	"github.com/ledgerfold/ledgerfold/internal/source/mysql/values"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+)
+
+// scan reads a table in the order of a unique index, in ranges of about a second. Each range goes into memory or a temporary file before
+// any of its rows is used. So an ALTER TABLE never waits for a slow store, and the writes behind it wait for one range at most.
+// A table without such an index is one range.
+type scan struct {
+	snapshot *snapshot
+	table    *catalog.Table
+	layout   *layout
+
+	index      *catalog.Index // may be nil
+	isOfKey    bool           // see catalog.Table.Order
+	order      []orderColumn
+	selected   []string // the fields of the layout, and then what only the order needs
+	chunkBytes int      // of a block, as JSON
+	keptBytes  int64    // of a range in memory
+
+	ranges []keyRange // that each has read
+	last   *fetched   // of them
+}
+
+type orderColumn struct {
+	name         string // quoted
+	typ          values.Column
+	isDescending bool
+	at           int // in selected
+}
+
+// bound has the cells of a row in the columns of the order.
+type bound [][]byte
+
+// keyRange is the rows after one bound and through another. nil is no bound.
+type keyRange struct {
+	After   bound `json:"after,omitempty"`
+	Through bound `json:"through,omitempty"`
+}
+
+func newScan(s *snapshot, t *catalog.Table, key []string, l *layout) *scan {
+	c := &scan{snapshot: s, table: t, layout: l}
+	for _, f := range l.fields {
+		c.selected = append(c.selected, f.typ.Expression(server.Quote(f.name)))
+	}
+	c.index, c.isOfKey = t.Order(key)
+	if c.index == nil {
+		return c
+	}
+	for _, part := range c.index.Parts {
+		column := t.Columns[part.Column]
+		o := orderColumn{name: server.Quote(column.Name), isDescending: part.IsDescending}
+		o.typ, _ = values.Parse(column.Type, column.Charset) // Define has checked it
+		expression := o.typ.BoundExpression(o.name)
+		if !slices.Contains(c.selected, expression) {
+			c.selected = append(c.selected, expression)
+		}
+		o.at = slices.Index(c.selected, expression)
+		c.order = append(c.order, o)
+	}
+	return c
+}
+
+// boundOf returns a copy of the bound of a row, or nil without an order.
+func (c *scan) boundOf(row []byte) (b bound, _ error) {
+	cells := make([][]byte, len(c.selected))
+	_, err := server.CutRow(row, cells)
+	for _, o := range c.order {
+		b = append(b, bytes.Clone(cells[o.at]))
+	}
+	return b, err
+}
+
+// from returns the FROM and WHERE of a range.
+func (c *scan) from(r keyRange) (string, error) {
+	if c.index == nil {
+		return " from " + c.table.Name.SQL(), nil
+	}
+	conditions := []string{"true"}
+	for side, b := range []bound{r.After, r.Through} {
+		if b == nil {
+			continue
+		}
+		condition, err := c.beside(b, side == 0)
+		if err != nil {
+			return "", fmt.Errorf("a bound in the index %s of %s: %w", c.index.Name, c.table.Name, err)
+		}
+		conditions = append(conditions, condition)
+	}
+	return fmt.Sprintf(" from %s force index (%s) where %s", c.table.Name.SQL(), server.Quote(c.index.Name), strings.Join(conditions, " and ")), nil
+}
+
+// beside returns the condition for the rows after a bound, or for all others. The server would not use the index for a comparison of rows.
+func (c *scan) beside(b bound, isAfter bool) (string, error) {
+	if len(b) != len(c.order) {
+		return "", values.ErrImage
+	}
+	var alternatives, equal []string
+	for i, o := range c.order {
+		operator := map[bool]byte{true: '>', false: '<'}[isAfter != o.isDescending]
+		differs, err := o.typ.Compare(o.name, operator, b[i])
+		if err != nil {
+			return "", err
+		}
+		equals, _ := o.typ.Compare(o.name, '=', b[i]) // it takes the same cell
+		alternatives = append(alternatives, strings.Join(append(slices.Clip(equal), differs), " and "))
+		equal = append(equal, equals)
+	}
+	if !isAfter {
+		alternatives = append(alternatives, strings.Join(equal, " and "))
+	}
+	return "(" + strings.Join(alternatives, " or ") + ")", nil
+}
+
+// query returns the SQL for the rows of a range.
+func (c *scan) query(r keyRange) (string, error) {
+	from, err := c.from(r)
+	sql, separator := "select "+strings.Join(c.selected, ", ")+from, " order by "
+	for _, o := range c.order {
+		sql += separator + o.name + map[bool]string{true: " desc"}[o.isDescending]
+		separator = ", "
+	}
+	return sql, err
+}
+
+// fetched is the rows of a range.
+type fetched struct {
+	keyRange
+	spool  spill.Spool
+	blocks []block
+
+	rows, bytes int
+	took        time.Duration
+}
+
+// block is the rows of one chunk.
+type block struct {
+	spill.Block
+	rows int
+}
+
+// fetch reads the first so many rows of a range, or all with the limit 0. The caller closes the spool of the result.
+func (c *scan) fetch(ctx context.Context, r keyRange, limit int) (*fetched, error) {
+	sql, err := c.query(r)
+	if err != nil {
+		return nil, err
+	}
+	if limit > 0 {
+		sql += fmt.Sprint(" limit ", limit)
+	}
+	f := &fetched{keyRange: r, spool: spill.Spool{MemoryBytes: c.keptBytes}}
+	var data, lastRow []byte
+	count := 0
+	endBlock := func() error {
+		kept, err := f.spool.Add(data)
+		f.blocks, f.rows, f.bytes = append(f.blocks, block{kept, count}), f.rows+count, f.bytes+len(data)
+		data, count = data[:0], 0
+		return err
+	}
+	f.took, err = c.snapshot.query(ctx, c.table.Name, sql, func(row []byte) error {
+		data, count = append(data, row...), count+1
+		lastRow = data[len(data)-len(row):]
+		if len(data)+count*c.layout.nameBytes < c.chunkBytes {
+			return nil
+		}
+		return endBlock()
+	})
+	if err == nil && count > 0 {
+		err = endBlock()
+	}
+	if err == nil && limit > 0 && f.rows == limit {
+		f.Through, err = c.boundOf(lastRow)
+	}
+	if err != nil {
+		f.spool.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+const (
+	rangeTime      = time.Second
+	chunksPerRange = 16
+)
+
+// nextLimit returns how many rows make the range after f.
+func (c *scan) nextLimit(f *fetched) int {
+	const maxGrowth = 4
+	byBytes := float64(chunksPerRange*c.chunkBytes) / float64(f.bytes+f.rows*c.layout.nameBytes)
+	return max(1, int(float64(f.rows)*min(byBytes, rangeTime.Seconds()/f.took.Seconds(), maxGrowth)))
+}
+
+// each calls use for the blocks of some rows, with the index of their range. Another goroutine reads the next range meanwhile.
+func (c *scan) each(ctx context.Context, all keyRange, use func(part int, rows []byte, count int) error) error {
+	type result struct {
+		*fetched
+		err error
+	}
+	next := make(chan result, 1)
+	start := func(r keyRange, limit int) {
+		go func() {
+			f, err := c.fetch(ctx, r, limit)
+			next <- result{f, err}
+		}()
+	}
+	limit := 0
+	if c.index != nil {
+		const firstRows = 10_000
+		limit = min(firstRows, 1+chunksPerRange*c.chunkBytes/(int(c.table.RowBytes)+c.layout.nameBytes))
+	}
+	start(all, limit)
+	for {
+		r := <-next
+		if r.err != nil {
+			return r.err
+		}
+		c.close()
+		c.ranges, c.last = append(c.ranges, r.keyRange), r.fetched
+		isLast := limit == 0 || r.rows < limit
+		if !isLast {
+			limit = c.nextLimit(r.fetched)
+			start(keyRange{r.Through, all.Through}, limit)
+		}
+		err := r.each(len(c.ranges)-1, use)
+		if err != nil && !isLast { // ending its query would end the snapshot of the other tables
+			if unused := <-next; unused.err == nil {
+				unused.spool.Close()
+			}
+		}
+		if err != nil || isLast {
+			return err
+		}
+	}
+}
+
+// again is each for one range that each has read. The rows are the same, in the same order.
+func (c *scan) again(ctx context.Context, part int, use func(part int, rows []byte, count int) error) error {
+	if part == len(c.ranges)-1 {
+		return c.last.each(part, use)
+	}
+	f, err := c.fetch(ctx, c.ranges[part], 0)
+	if err != nil {
+		return err
+	}
+	defer f.spool.Close()
+	return f.each(part, use)
+}
+
+func (f *fetched) each(part int, use func(part int, rows []byte, count int) error) error {
+	var memory []byte
+	for _, b := range f.blocks {
+		rows, err := f.spool.Read(b.Block, &memory)
+		if err == nil {
+			err = use(part, rows, b.rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close frees the last range.
+func (c *scan) close() {
+	if c.last != nil {
+		c.last.spool.Close()
+		c.last = nil
+	}
+}
