@@ -29,6 +29,10 @@ type Doubt struct {
 	// IsFinal says that a complete repair has left the doubt, so another one ends it only after the source has changed.
 	IsFinal bool `json:"final,omitzero"`
 
+	// OldPartsIn equals Version while all cases of a DoubtLateFile are parts of an older full load, which AWS DMS may yet write again.
+	// A job marks such a case with any value but 0. It is no boolean, because an earlier release keeps it when it adds another case.
+	OldPartsIn Version `json:"old_parts_in,string,omitzero"`
+
 	Resending Resending `json:"resending,omitzero"`
 }
 
@@ -60,7 +64,11 @@ func (m *Manifest) raise(raised []Doubt) {
 		if known := m.Doubts[i].Reason; d.Kind.rule().scope == ofQueries && len(known) < maxJoinedReason && !strings.Contains(known, d.Reason) {
 			m.Doubts[i].Reason = known + "; " + d.Reason
 		}
-		m.Doubts[i].Version = m.Version
+		hadOnlyOldParts := m.Doubts[i].OldPartsIn == m.Doubts[i].Version // both are 0 in a new doubt
+		m.Doubts[i].Version, m.Doubts[i].OldPartsIn = m.Version, 0
+		if hadOnlyOldParts && d.OldPartsIn != 0 {
+			m.Doubts[i].OldPartsIn = m.Version
+		}
 		m.Doubts[i].IsFinal = d.IsFinal
 		m.Doubts[i].Resending = m.Doubts[i].Resending.join(d.Resending)
 	}

@@ -114,8 +114,10 @@ func (p *part) add(next *part) {
 	p.Postgres, p.Database = cmp.Or(next.Postgres, p.Postgres), cmp.Or(next.Database, p.Database)
 	p.Types = p.Types.Join(next.Types).Bounded()
 	for _, d := range next.Doubts {
-		if !slices.ContainsFunc(p.Doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
+		if i := slices.IndexFunc(p.Doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind }); i < 0 {
 			p.Doubts = append(p.Doubts, d)
+		} else if d.OldPartsIn == 0 {
+			p.Doubts[i].OldPartsIn = 0 // the first case stands for this one, too
 		}
 	}
 	p.Settled = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Settled, next.Settled))))

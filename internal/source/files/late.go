@@ -128,7 +128,9 @@ func (c *orderChecker) findUnordered(unread []*step, all []step, applied *reload
 	if applied != nil {
 		parts = filesOf(applied.parts)
 	}
-	for i, left := range leftOversOfDMS(files, parts) {
+	leftOvers := leftOversOfDMS(files, parts)
+	hasOtherCase := slices.ContainsFunc(leftOvers, func(left strayFile) bool { return !left.isOlder || !left.file.isFullLoad() })
+	for i, left := range leftOvers {
 		s := stepOf[left.file]
 		if s == nil {
 			continue // a part of the reload
@@ -136,6 +138,9 @@ func (c *orderChecker) findUnordered(unread []*step, all []step, applied *reload
 		s.IsLeftOver = left.isOlder
 		if i == 0 {
 			s.orderDoubt = manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: left.reason}
+			if !hasOtherCase {
+				s.orderDoubt.OldPartsIn = onlyOldParts
+			}
 		}
 	}
 

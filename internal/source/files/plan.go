@@ -33,6 +33,9 @@ type plan struct {
 	steps  []step
 	reload *reload // nil unless a full load replaces the rows of the topic
 
+	// replacesOldParts says that the reload, or else the files to add, replace the last parts that were left from an older full load.
+	replacesOldParts bool
+
 	doubts     []manifest.Doubt // that belong to no step and not to the reload
 	similar    []*File          // two that may be of different tables, although most of their columns fit; or nil
 	partlyRead partlyReadList   // with the changes that the reload does not store

@@ -21,6 +21,9 @@ import (
 //
 // After a kill before 2, the next import finds the same reload, and repeats it. An import that overlaps sees the count of
 // loads change, and ends with a conflict. DMS does not say when a load is complete, so parts that come later are simply added.
+//
+// If DMS overwrites the old parts instead, a cycle during the load finds new parts beside old ones. The old ones may also be left over for
+// good, so they raise a doubt. It ends in the commit that stores the state of the last one that was written again.
 
 // reload is the part of a plan in which a full load replaces the rows of the topic.
 type reload struct {
@@ -146,6 +149,7 @@ func (p *planner) planReload() error {
 		p.touched[s.file] = state == partRewritten
 	}
 	r := load.decide()
+	p.replacesOldParts = load.areOldPartsReplaced(r)
 	if r == nil {
 		return nil
 	}
@@ -266,13 +270,46 @@ func (l listedLoad) replace(r *reload) {
 			r.doubt = leftOverDoubt(f, first)
 		}
 	}
+	hasOtherCase := r.doubt.Kind != ""
 	for _, s := range slices.Backward(r.parts) {
-		if l.states[s] != partUntouched || !s.file.modified.Before(first.modified) {
+		// A copy of a folder writes the parts in any order, so one that the topic has not read must be clearly older.
+		age := first.modified.Sub(s.file.modified)
+		isOlder := age > copyTime || (age > 0 && l.states[s] == partUntouched)
+		if !isOlder {
 			break
 		}
 		r.older = append(r.older, s.file)
 		r.setDoubt("%s", olderPart(s.file, first))
+		if !hasOtherCase {
+			r.doubt.OldPartsIn = onlyOldParts
+		}
 	}
+}
+
+// onlyOldParts marks a doubt that ends when DMS has written the old parts again; see manifest.Doubt.OldPartsIn.
+const onlyOldParts = 1
+
+// areOldPartsReplaced reports whether the topic has parts that seemed to be left from an older load, and has none after the plan. r may be nil.
+func (l listedLoad) areOldPartsReplaced(r *reload) bool {
+	if r == nil && l.summary.Forgotten != "" { // the set may have forgotten such a part, whose rows only a reload removes
+		return false
+	}
+	if r != nil && len(r.older) > 0 {
+		return false
+	}
+	hasOldParts := false
+	for _, d := range l.full.deliveries {
+		if !d.matters() || !d.isLeftOver() {
+			continue
+		}
+		hasOldParts = true
+		isWrittenAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file == d.furthest().listed && l.states[s] != partUntouched })
+		losesItsRows := r != nil && !d.isListed()
+		if !isWrittenAgain && !losesItsRows {
+			return false
+		}
+	}
+	return hasOldParts
 }
 
 func olderPart(f, first *File) string {

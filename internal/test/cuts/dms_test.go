@@ -15,6 +15,8 @@ type dmsStep struct {
 	files  []dmsFile
 }
 
+func (s dmsStep) String() string { return fmt.Sprint("clears: ", s.clears, " ", s.files) }
+
 type dmsFile struct {
 	name    string
 	written time.Time
@@ -30,11 +32,12 @@ type dmsTask struct {
 	table  map[int]int
 	now    time.Time
 	ending string
+	parts  int // of the last load
 	steps  []dmsStep
 }
 
 // dmsFolder has a full load, changes, key updates, and reloads with and without rows, in the same or another format. The last
-// reload may leave the old files in place.
+// reload may leave the old files in place. A load has one or two parts, and a cycle can run between them.
 func dmsFolder(r *rand.Rand) input {
 	d := &dmsTask{Rand: r, table: map[int]int{1: 1, 2: 2, 3: 3}, now: time.Now().Add(-48 * time.Hour).UTC(), ending: pick(r, "csv", "parquet")}
 	name := pick(r, "LOAD%08d", "LOAD%08d", "LOAD_1_%08d", "LOAD%05d")
@@ -82,8 +85,18 @@ func (d *dmsTask) load(name string, clears bool) {
 	for _, id := range slices.Sorted(maps.Keys(d.table)) {
 		rows = append(rows, []any{id, d.table[id]})
 	}
-	step := dmsStep{clears: clears, files: []dmsFile{d.file(fmt.Sprintf(name, 1), []string{"#id", "#n"}, rows)}}
-	d.steps = append(d.steps, step)
+	parts := [][][]any{rows}
+	if len(rows) > 1 && d.IntN(2) == 0 {
+		parts = [][][]any{rows[:1], rows[1:]}
+	}
+	if !clears && len(parts) < d.parts {
+		d.now = d.now.Add(2 * time.Hour) // within an hour, the part that is left over looks like one that a copy has written first
+	}
+	d.parts = len(parts)
+	for i, part := range parts {
+		f := d.file(fmt.Sprintf(name, i+1), []string{"#id", "#n"}, part)
+		d.steps = append(d.steps, dmsStep{clears: clears && i == 0, files: []dmsFile{f}})
+	}
 }
 
 func (d *dmsTask) change() {

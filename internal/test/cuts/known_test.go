@@ -180,6 +180,61 @@ func TestTheLoadAfterAnEmptyFirstOneIsASecondLoad(t *testing.T) {
 	})
 }
 
+func TestTheDoubtAboutOldPartsEndsWhenDMSHasOverwrittenThem(t *testing.T) {
+	const late = manifest.DoubtLateFile
+	begin := func(t *testing.T) *world {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(9 * time.Hour)
+		w.put("data/LOAD00000001.csv", []byte("id,n\n1,1\n"))
+		w.put("data/LOAD00000002.csv", []byte("id,n\n2,2\n"))
+		w.put("data/LOAD00000003.csv", []byte("id,n\n3,3\n"))
+		return w
+	}
+	for last, rows := range map[string]string{"4,4": "4=4", "3,3": "3=3", "3,3\n4,4": "3=3 4=4"} {
+		for _, hasReadOldLoad := range []bool{true, false} {
+			t.Run(fmt.Sprint(rows, " ", hasReadOldLoad), func(t *testing.T) {
+				w := begin(t)
+				if hasReadOldLoad {
+					w.Must(w.cycle())
+				}
+				w.writesAgo(3 * time.Hour)
+				w.syncs("LOAD00000001.csv", []string{"id,n", "1,10"}, "1=10 2=2 3=3", late)
+				w.writesAgo(2 * time.Hour)
+				w.syncs("LOAD00000002.csv", []string{"id,n", "2,20"}, "1=10 2=20 3=3", late)
+				w.writesAgo(time.Hour)
+				w.syncs("LOAD00000003.csv", []string{"id,n", last}, "1=10 2=20 "+rows)
+				w.Audits("t", "source", "")
+			})
+		}
+	}
+	t.Run("unless it gets another case", func(t *testing.T) {
+		w := begin(t)
+		w.writesAgo(3 * time.Hour)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "1,10"}, "1=10 2=2 3=3", late)
+		_, err := w.Topic("t").Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Doubts: []manifest.Doubt{{Kind: late, Reason: "another"}}}})
+		w.Must(err)
+		w.put("data/LOAD00000002.csv", []byte("id,n\n2,20\n"))
+		w.syncs("LOAD00000003.csv", []string{"id,n", "3,30"}, "1=10 2=20 3=30", late)
+	})
+	t.Run("unless it has another case", func(t *testing.T) {
+		w := begin(t)
+		w.syncs(w.writesAgo(8*time.Hour), []string{"Op,id,n", "I,5,5"}, "1=1 2=2 3=3 5=5")
+		w.writesAgo(3 * time.Hour)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "1,10"}, "1=10 2=2 3=3", late)
+		w.put("data/LOAD00000002.csv", []byte("id,n\n2,20\n"))
+		w.syncs("LOAD00000003.csv", []string{"id,n", "3,30"}, "1=10 2=20 3=30", late)
+	})
+}
+
+func TestAnUnreadPartOfTheOldLoadIsADoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	w.writesAgo(9 * time.Hour)
+	w.syncs("LOAD00000001.csv", []string{"id,n", "1,1"}, "1=1")
+	w.put("data/LOAD00000002.csv", []byte("id,n\n2,2\n"))
+	w.writesAgo(time.Hour)
+	w.syncs("LOAD00000001.csv", []string{"id,n", "1,10"}, "1=10 2=2", manifest.DoubtLateFile)
+}
+
 func TestALoadThatOnlyHasANewTimeReplacesNoUnreadChange(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	w.writesAgo(9 * time.Hour)

@@ -34,8 +34,10 @@ func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
 func (p *Pending) Add(d manifest.Doubt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.has(d.Kind) {
+	if i := slices.IndexFunc(p.pending, func(first manifest.Doubt) bool { return first.Kind == d.Kind }); i < 0 {
 		p.pending = append(p.pending, d)
+	} else if d.OldPartsIn == 0 {
+		p.pending[i].OldPartsIn = 0 // the first case stands for this one, too
 	}
 	p.warn(d)
 }
