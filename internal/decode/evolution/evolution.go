@@ -44,11 +44,18 @@ func (s *Schema) IsLike(other *Schema) bool {
 
 // Follows reports whether s is a later version than another one. An alias of the other's field shows that, and else the ids do. Without
 // these, it is later if its rules are new. A schema that was replaced stays older, even if a new field has the name of its alias.
+//
+// A topic may never have had the older schema as its newest. Its alias can still name a new field of a later one, so an alias overrules
+// the ids only if nothing else speaks for them.
 func (s *Schema) Follows(other *Schema) bool {
 	renames, isRenamed := s.renames(other), other.renames(s)
 	switch {
 	case s.ID <= other.ID && slices.Contains(other.Replaced, s.Rules.checksum()):
 		return false
+	case s.ID < other.ID && !s.mayRenameAll(other):
+		return false
+	case s.ID > other.ID && !other.mayRenameAll(s):
+		return true
 	case renames != isRenamed:
 		return renames
 	case s.ID != other.ID:
@@ -96,6 +103,16 @@ func (s *Schema) renames(other *Schema) bool {
 	return slices.ContainsFunc(other.Fields, func(name string) bool {
 		return !slices.Contains(s.Fields, name) && !slices.Contains(other.Fields, s.Rules.NewPath([]string{name})[0])
 	})
+}
+
+// mayRenameAll reports whether s can be another schema with new names: it has each field of the other, under its name or an alias, and
+// the other has no alias for a field that only s has.
+func (s *Schema) mayRenameAll(other *Schema) bool {
+	isLacking := func(name string) bool { return !slices.Contains(s.Fields, s.Rules.NewPath([]string{name})[0]) }
+	isRenamed := func(name string) bool {
+		return !slices.Contains(other.Fields, name) && other.Rules.NewPath([]string{name})[0] != name
+	}
+	return !slices.ContainsFunc(other.Fields, isLacking) && !slices.ContainsFunc(s.Fields, isRenamed)
 }
 
 // NewPath returns a path with the name of its field in place of each alias. r may be nil.

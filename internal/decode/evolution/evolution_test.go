@@ -78,3 +78,15 @@ func TestWithoutIDsANewFieldWithAFormerNameKeepsItsColumn(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAliasOverrulesTheIDsOnlyIfItExplainsAllFields(t *testing.T) {
+	for name, c := range map[string]struct{ older, newer *Schema }{
+		"registered in reverse":      {version(2, "a", "x"), version(1, "b<a", "x", "y")},
+		"a new field with the alias": {version(1, "b<a", "x"), version(3, "c", "x", "a")},
+		"names that have moved on":   {version(1, "e", "c<b"), version(3, "b", "e<c")},
+	} {
+		if !c.newer.Follows(c.older) || c.older.Follows(c.newer) {
+			t.Errorf("%s: %+v must follow %+v, and not the reverse", name, c.newer, c.older)
+		}
+	}
+}

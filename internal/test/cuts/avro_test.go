@@ -133,17 +133,22 @@ func resolve(row [][2]string, fields []avroField) [][2]string {
 	return row
 }
 
-// avroRenames has random versions of a schema. Each begins in its turn, while a producer may still use any earlier one. A row
-// follows each rename after its own version, whenever it arrives.
+// avroRenames has random versions of a schema. Each begins in its turn or is skipped, while a producer may still use any earlier one.
+// A row follows the renames of each later version that has had its turn, whenever the row arrives.
 func avroRenames(r *rand.Rand) input {
 	versions := [][]avroField{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
 	var records []record
 	stored := make(map[string][][2]string)
+	isSkipped := make(map[int]bool) // by the indexes of versions
 	for n := range 10 {
 		id := len(versions)
 		if id < 5 && n > 0 && r.IntN(2) == 0 {
 			versions = append(versions, evolve(r, versions[id-1]))
-			id++
+			if id < 4 && r.IntN(3) == 0 {
+				versions = append(versions, evolve(r, versions[id]))
+				isSkipped[id] = true
+			}
+			id = len(versions)
 			for key, row := range stored {
 				stored[key] = resolve(row, versions[id-1])
 			}
@@ -158,8 +163,15 @@ func avroRenames(r *rand.Rand) input {
 		}
 		key := fmt.Sprint("k", r.IntN(6))
 		records = append(records, record{[]byte(key), framed(id, values...)})
-		for _, later := range versions[id:] {
-			row = resolve(row, later)
+		for later := id; later < len(versions); later++ {
+			if isSkipped[later] {
+				continue
+			}
+			fields := slices.Clone(versions[later])
+			for i := 0; later < len(versions)-1 && i < len(fields); i++ {
+				fields[i].Default = "" // a late record gets only those of the newest version
+			}
+			row = resolve(row, fields)
 		}
 		stored[key] = row
 	}

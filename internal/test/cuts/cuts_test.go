@@ -169,7 +169,8 @@ func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
 	if o.isRefused {
 		o.reasons = append(o.reasons, err.Error())
 	}
-	if o.isRefused || len(o.doubts) > 0 || len(o.log) == 0 {
+	isSuspect := slices.ContainsFunc(o.doubts, func(kind manifest.DoubtKind) bool { return kind != manifest.DoubtLostColumn })
+	if o.isRefused || isSuspect || len(o.log) == 0 {
 		return o
 	}
 	if in.rows != nil && !slices.Equal(o.rows, in.rows(w)) {

@@ -133,3 +133,31 @@ func TestALateRecordDoesNotRenameANewFieldThatHasItsAlias(t *testing.T) {
 	w.has("a", "v=0 w=0 x=0 y=9 z=0", manifest.DoubtLostColumn)
 	w.has("c", "v=1 w=2 x=3 y=4 z=5", manifest.DoubtLostColumn)
 }
+
+func TestALateRecordOfASkippedSchemaRenamesNoField(t *testing.T) {
+	schema := func(fields string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"at","type":"long"},` + fields + `]}`
+	}
+	schemas := []string{
+		schema(`{"name":"b","type":"long","aliases":["a"]}`),
+		schema(`{"name":"c","type":"long","aliases":["b"]}`),
+		schema(`{"name":"c","type":"long"},{"name":"a","type":"long"}`),
+	}
+	for order, want := range map[string]struct {
+		a, c   string
+		doubts []manifest.DoubtKind
+	}{
+		"position":   {"x= y= z=8", "x=1 y=4 z=3", []manifest.DoubtKind{manifest.DoubtOlderRow}},
+		"event_time": {"x= y=9 z=8", "x=1 y=2 z=3", nil},
+	} {
+		t.Run(order, func(t *testing.T) {
+			w := newWorld(t, "")
+			records := []record{{[]byte("x"), framed(2, begin+1000, 1)}, {[]byte("y"), framed(3, begin+2000, 2, 9)}, {[]byte("y"), framed(1, begin, 4)}}
+			records = append(records, record{[]byte("z"), framed(3, begin+3000, 3, 8)})
+			w.sends(", event-time: at, set: {order: "+order+"}", records, schemas...)(0, len(records))
+			w.Must(w.cycle())
+			w.has("c", want.c, want.doubts...)
+			w.has("a", want.a, want.doubts...)
+		})
+	}
+}
