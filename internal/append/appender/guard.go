@@ -43,6 +43,7 @@ func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
 	if err := guard.Resolve(ctx, a.base, rec); err != nil {
 		return err
 	}
+	a.types.forget() // they are committed, and the guard may have replaced them
 	return a.catchUp(ctx)
 }
 

@@ -151,6 +151,9 @@ func showsType(kind declared.Kind, json []byte) bool {
 	return true
 }
 
+// forget drops the schemas of the rows so far, so that later commits do not declare them again.
+func (r *rowTypes) forget() { r.earlier, r.recent, r.last = declared.Type{}, nil, nil }
+
 // all returns the type of all rows until now.
 func (r *rowTypes) all() declared.Type {
 	all := r.earlier

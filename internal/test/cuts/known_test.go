@@ -378,13 +378,24 @@ func TestAUnionKeepsItsBranchFromTheFirstResyncOn(t *testing.T) {
 }
 
 func TestARenamedFieldOfAvroHasOneColumn(t *testing.T) {
-	w := newWorld(t, "")
-	take := w.sends("", []record{{[]byte("a"), framed(1, "x")}, {[]byte("b"), framed(3, "y", "USD")}}, orderSchemas...)
-	for i := range 2 {
-		take(i, i+1)
-		w.Must(w.cycle())
+	records := []record{{[]byte("a"), framed(1, "x")}, {[]byte("b"), framed(3, "y", "USD")}}
+	for name, carry := range map[string]func(string, []record) carrier{"Kafka": inKafka, "Pulsar": inPulsar} {
+		for _, perCycle := range []int{1, 2} {
+			t.Run(fmt.Sprint(name, perCycle), func(t *testing.T) {
+				w := newWorld(t, "")
+				from, take := carry(w.registry(orderSchemas...), records)(w)
+				w.reads(from)
+				for i := 0; i < len(records); i += perCycle {
+					take(i, i+perCycle)
+					w.Must(w.cycle())
+				}
+				w.Equal("the columns", []any{w.column("title"), w.column("currency"), w.column("name")}, "[[x y] [EUR USD] []]")
+				types, err := w.Latest("t").DeclaredTypes(w.Context())
+				w.Must(err)
+				w.Equal("how many fields are declared", len(types.Fields), 2)
+			})
+		}
 	}
-	w.Equal("the columns", []any{w.column("title"), w.column("currency"), w.column("name")}, "[[x y] [EUR USD] []]")
 }
 
 func TestADroppedFieldStaysDroppedWhenItsParentIsRenamed(t *testing.T) {
