@@ -268,6 +268,9 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record, pair *pair) error 
 	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows()) {
 		return a.commit(ctx) // Draft.Truncate must see all that came before
 	}
+	if rec.IsChange && len(a.tail.txns.Aborts) > 0 && a.tail.opensEntry(rec) {
+		return a.commit(ctx) // the stage looks up earlier rows in the topic, which must hide the aborted ones
+	}
 	if !isFull || staysInSegment || rec.Line <= a.input.line || !a.tail.opensEntry(rec) {
 		return nil
 	}

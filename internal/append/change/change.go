@@ -174,7 +174,7 @@ func (c *completion) mayShowMarks() bool {
 func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*segments.Message) error) (isRewritten bool, _ error) {
 	if c.held.timesDeletes && !c.rows.Base.Last.IsNone() {
 		c.isReading = true
-		if err := c.held.findTimedDeletes(ctx, c.rows.All(ctx, segments.Headers), c.isAborted); err != nil {
+		if err := c.held.findTimedDeletes(ctx, c.rows.All(ctx, segments.Headers)); err != nil {
 			return false, err
 		}
 		c.isReading = false
@@ -221,7 +221,7 @@ func (c *completion) index(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if row.Key != nil && !c.isAborted(row) {
+		if row.Key != nil && !c.isHiddenFromFold(row) {
 			c.held.index(row)
 		}
 		if c.hasOmissions {
@@ -233,6 +233,11 @@ func (c *completion) index(ctx context.Context) error {
 }
 
 func (c *completion) isAborted(row *appender.Row) bool { return c.aborted.Hides(row.Kind, row.Txn) }
+
+// isHiddenFromFold reports whether held passes over a row. It follows an aborted one if the stored events depend on that; see held.
+func (c *completion) isHiddenFromFold(row *appender.Row) bool {
+	return c.isAborted(row) && !c.held.timesDeletes && !c.held.removesFields
+}
 
 // write is the second pass.
 func (c *completion) write(ctx context.Context, add func(*segments.Message) error) error {
@@ -247,8 +252,11 @@ func (c *completion) write(ctx context.Context, add func(*segments.Message) erro
 		var deleted *segments.Message
 		if c.isAborted(row) {
 			row.Exactness = segments.Exact // no table shows it, so it must cause no doubt
-		} else if deleted, err = c.held.apply(row); err != nil {
-			return err
+		}
+		if !c.isHiddenFromFold(row) {
+			if deleted, err = c.held.apply(row); err != nil {
+				return err
+			}
 		}
 		if err := c.unsent.offer(number, &row.Message); err != nil {
 			return err

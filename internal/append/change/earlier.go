@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/txnfilter"
 )
 
 // earlier reads what the topic has of the keys of one segment. It looks all keys up together, so the usual segment costs one batched
@@ -144,8 +145,8 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 				return err
 			}
 			k.winnerAt = m.Position
-			if m.Position.EntryPosition().After(e.version.MaxRead) {
-				k.winnerTxn = m.Txn
+			if k.winnerTxn, err = e.openTxnOf(ctx, m); err != nil {
+				return err
 			}
 		}
 		n = min(16*n, maxKeys)
@@ -154,6 +155,22 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 		}
 	}
 	return nil
+}
+
+// openTxnOf returns the transaction of a stored message, if that is still open.
+func (e *earlier) openTxnOf(ctx context.Context, m *segments.Message) (txn segments.Null[segments.TxnID], _ error) {
+	if !m.Txn.Valid || !m.Position.EntryPosition().After(e.version.MaxRead) {
+		return txn, nil
+	}
+	around, err := e.version.Transactions(ctx, m.Txn.V) // it may have been committed behind another open one
+	var known txnfilter.State
+	for _, v := range around {
+		known.Learn(v)
+	}
+	if known.IsOpen(m.Txn.V) {
+		txn = m.Txn
+	}
+	return txn, err
 }
 
 // readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.

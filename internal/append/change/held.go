@@ -9,6 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/txnfilter"
 )
 
 // needs are the reasons why the rows of a segment can depend on what their keys hold.
@@ -30,6 +31,10 @@ type needs struct {
 func (n needs) isNone() bool { return n == needs{} }
 
 // held follows what some keys hold while the rows of a segment are applied to them, under the fold of the topic.
+//
+// A segment can end while a transaction is open, so what is stored for an event must not depend on how a transaction ends later. Its
+// rows count until it is aborted, even if the segment has that marker. No event follows an abort in its segment, because the appender
+// commits in between. An event over the row of another open transaction is stored so that it has its effect after either outcome.
 type held struct {
 	needs
 	earlier *earlier
@@ -40,6 +45,8 @@ type held struct {
 
 	hasTimedDelete map[string]bool            // as the last message of the key: the null after it says no more
 	untimed        map[segments.Position]bool // deletes that get a time
+	deletedIn      map[string]segments.TxnID  // the last transaction that has deleted the key
+	committed      txnfilter.IDs              // by the markers that the second pass has met
 
 	hasKeptRows bool // a row of a snapshot has lost
 	mayShowMark bool // a marked row is hidden only by a transaction that may still be aborted
@@ -58,6 +65,7 @@ func newHeld(e *earlier, rule fold.Rule, n needs) *held {
 	return &held{
 		needs: n, earlier: e, rule: rule, byKey: make(map[string]*holding),
 		hasTimedDelete: make(map[string]bool), untimed: make(map[segments.Position]bool),
+		deletedIn: make(map[string]segments.TxnID), committed: make(txnfilter.IDs),
 	}
 }
 
@@ -69,14 +77,14 @@ func isUntimedDelete(row *appender.Row) bool {
 
 // findTimedDeletes comes before the first pass. A segment can begin between a delete event and its null, so it asks the log about
 // the keys whose first row in the segment is a delete without a time.
-func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Row, error], isAborted func(*appender.Row) bool) error {
+func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Row, error]) error {
 	var keys []*key
 	isSeen := make(map[segments.Digest]bool)
 	for row, err := range rows {
 		if err != nil {
 			return err
 		}
-		if row.Key == nil || isAborted(row) {
+		if row.Key == nil {
 			continue
 		}
 		digest := h.earlier.topic.Hasher().Digest(row.Key)
@@ -88,17 +96,26 @@ func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Ro
 	deleted, err := h.earlier.endWithTimedDelete(ctx, keys)
 	for _, k := range deleted {
 		h.hasTimedDelete[k.text] = true
+		if k.winnerTxn.Valid {
+			h.deletedIn[k.text] = k.winnerTxn.V
+		}
 	}
 	return err
 }
 
-// index takes the next row of the first pass, which has a key and is not aborted.
+// index takes the next row of the first pass, which has a key.
 func (h *held) index(row *appender.Row) {
 	deletes := row.Kind == segments.KindTombstone
 	if h.timesDeletes {
 		if isUntimedDelete(row) && !h.hasTimedDelete[string(row.Key)] {
 			h.untimed[row.Position] = true
 			h.want(row.Key)
+		}
+		if txn, isKnown := h.deletedIn[string(row.Key)]; deletes && isKnown && row.Txn != segments.Some(txn) {
+			h.want(row.Key) // the earlier delete may still be aborted
+		}
+		if deletes && row.Txn.Valid {
+			h.deletedIn[string(row.Key)] = row.Txn.V
 		}
 		if deletes && (row.EventTime.Valid || row.IsChange) {
 			h.hasTimedDelete[string(row.Key)] = true
@@ -138,10 +155,12 @@ func (h *held) load(ctx context.Context) error {
 	return nil
 }
 
-// apply takes the next row of the second pass, which is not aborted, and may change it. It returns a delete that must be stored
-// before the row, or nil.
+// apply takes the next row of the second pass, and may change it. It returns a delete that must be stored before the row, or nil.
 func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	m := &row.Message
+	if m.Kind == segments.KindCommit {
+		h.committed[m.Txn.V] = struct{}{}
+	}
 	if m.Key == nil {
 		return nil, nil
 	}
@@ -153,7 +172,9 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 		was = newHolding()
 		h.byKey[string(m.Key)] = was
 	}
-	if h.untimed[m.Position] {
+	mayBeTakenBack := mayAbortAlone(was.txn, m.Txn) && !h.committed.Has(was.txn.V)
+	repeatsOpenDelete := h.timesDeletes && isUntimedDelete(row) && was.Deletes && mayBeTakenBack
+	if h.untimed[m.Position] || repeatsOpenDelete {
 		fold.SetRank(m, was.Event)
 	}
 	effect, value := h.rule.Next(was.Row, fold.RowOf(m)), m.Value
@@ -162,7 +183,10 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 		h.mayShowMark = h.mayShowMark || (m.Exactness != segments.Exact && mayAbortAlone(was.txn, m.Txn))
 		return nil, nil
 	}
-	if effect == fold.Merge {
+	isWholeRow := h.removesFields && row.Event != format.NoEvent && m.Kind != segments.KindTombstone
+	if isWholeRow && mayBeTakenBack && row.HasOwnEntry {
+		deleted = deleteBefore(m) // an abort would bring back an older row, whose fields are not known
+	} else if effect == fold.Merge {
 		if value, deleted, err = h.merge(was, row); err != nil {
 			return nil, err
 		}
@@ -201,12 +225,17 @@ func (h *held) merge(was *holding, row *appender.Row) (value []byte, deleted *se
 		m.Value = partial.WithNulls(older.Value, m.Value)
 		return m.Value, nil, nil
 	}
+	return m.Value, deleteBefore(m), nil
+}
+
+// deleteBefore makes a message the second of its entry, and returns a delete of its key as the first.
+func deleteBefore(m *segments.Message) *segments.Message {
 	m.BatchSize = 2
-	deleted = new(*m)
+	deleted := new(*m)
 	deleted.Position.Batch, deleted.Kind, deleted.Value = 0, segments.KindTombstone, nil
 	deleted.Change, deleted.Exactness = segments.ChangeID{}, segments.Exact // the database has made no delete
 	m.Position.Batch, m.Sequence = 1, segments.Null[int64]{}                // with the same sequence it would be a duplicate
-	return m.Value, deleted, nil
+	return deleted
 }
 
 // mayShowMarks reports, after the last row, whether the table may show a marked row of the segment.

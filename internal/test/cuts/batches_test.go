@@ -32,6 +32,10 @@ type stream struct {
 
 const streamRecords, streamAge = 1200, 4 * time.Hour
 
+var streams = map[string]func(*stream){
+	"events": (*stream).events, "events in Avro": (*stream).avroEvents, "rows": (*stream).rows, "rows in Avro": (*stream).avroRows,
+}
+
 func (s *stream) isOdd() bool { return s.IntN(250) == 0 }
 
 func (s *stream) maybe(options ...string) {
@@ -45,9 +49,7 @@ func (s *stream) maybe(options ...string) {
 // A topic with layout=rows takes no batches, so it is the oracle.
 func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 	for logName, open := range brokerLogs {
-		for name, generate := range map[string]func(*stream){
-			"events": (*stream).events, "events in Avro": (*stream).avroEvents, "rows": (*stream).rows, "rows in Avro": (*stream).avroRows,
-		} {
+		for name, generate := range streams {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches, oneByOne int64
@@ -70,23 +72,25 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 }
 
 func TestBatchesEqualTheirRowsAroundTransactionsAndChunks(t *testing.T) {
-	for name, open := range map[string]func(*testing.T, *stream) brokerLog{"Kafka": transactionalLog, "Pulsar": chunkedLog} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var inBatches int64
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
-				seed := *firstSeed + i
-				s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
-				s.rows()
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					batched, _ := s.compare(t, open(t, s))
-					inBatches += batched
-				})
-			}
-			if inBatches == 0 {
-				t.Error("no record came in a batch")
-			}
-		})
+	for logName, open := range map[string]func(*testing.T, *stream) brokerLog{"Kafka": transactionalLog, "Pulsar": chunkedLog} {
+		for name, generate := range streams {
+			t.Run(name+" from "+logName, func(t *testing.T) {
+				t.Parallel()
+				var inBatches int64
+				for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
+					seed := *firstSeed + i
+					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
+					generate(s)
+					t.Run(fmt.Sprint(seed), func(t *testing.T) {
+						batched, _ := s.compare(t, open(t, s))
+						inBatches += batched
+					})
+				}
+				if inBatches == 0 {
+					t.Error("no record came in a batch")
+				}
+			})
+		}
 	}
 }
 

@@ -48,7 +48,7 @@ type input struct {
 	// start makes a new, empty source. It returns the options that name it, and what makes the source take some steps.
 	start func(*world) (options string, take func(from, to int))
 
-	// isTimeline says that later steps can remove what earlier ones have sent, so the log depends on what the cycles have seen.
+	// isTimeline says that later steps can remove or decide what earlier ones have sent, so the log depends on what the cycles have seen.
 	isTimeline bool
 
 	// column is the only one that the rows of an outcome have, unless it is "". Formats spell numbers differently.
@@ -83,6 +83,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	for name, generate := range map[string]func(*rand.Rand) input{
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
 		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "Avro": avroVersions, "aliases": avroRenames,
+		"transactions": transactionalEvents,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
