@@ -297,13 +297,26 @@ func (l listedLoad) areOldPartsReplaced(r *reload) bool {
 	if r != nil && len(r.older) > 0 {
 		return false
 	}
+	// A copy of the folder also writes an old part again, with the same rows. It shows by also writing the first part, or by coming after
+	// changes, which DMS sends only when the load is complete.
+	followsChanges := false
+	for _, d := range l.full.deliveries {
+		followsChanges = followsChanges || (d.matters() && d.first.isChangeFile())
+	}
+	hasFirstPartAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && l.states[s] == partRewritten })
+	isNewLoad := r != nil && r.isNew
+	mayBeCopy := !isNewLoad && (followsChanges || hasFirstPartAgain)
+	isByDMS := func(s *step) bool {
+		return l.states[s] != partUntouched && (l.states[s] != partRewritten || !mayBeCopy)
+	}
+
 	hasOldParts := false
 	for _, d := range l.full.deliveries {
 		if !d.matters() || !d.isLeftOver() {
 			continue
 		}
 		hasOldParts = true
-		isWrittenAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file == d.furthest().listed && l.states[s] != partUntouched })
+		isWrittenAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file == d.furthest().listed && isByDMS(s) })
 		losesItsRows := r != nil && !d.isListed()
 		if !isWrittenAgain && !losesItsRows {
 			return false

@@ -226,6 +226,31 @@ func TestTheDoubtAboutOldPartsEndsWhenDMSHasOverwrittenThem(t *testing.T) {
 	})
 }
 
+func TestACopyOfAnOldPartLeavesItsDoubt(t *testing.T) {
+	const late = manifest.DoubtLateFile
+	begin := func(t *testing.T) *world {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(9 * time.Hour)
+		w.put("data/LOAD00000001.csv", []byte("id,n\n1,1\n"))
+		w.syncs("LOAD00000002.csv", []string{"id,n", "2,2"}, "1=1 2=2")
+		w.writesAgo(5 * time.Hour)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "1,10"}, "1=10 2=2", late)
+		return w
+	}
+	t.Run("after changes", func(t *testing.T) {
+		w := begin(t)
+		w.syncs(w.writesAgo(4*time.Hour), []string{"Op,id,n", "I,5,5"}, "1=10 2=2 5=5", late)
+		w.writesAgo(time.Hour)
+		w.syncs("LOAD00000002.csv", []string{"id,n", "2,2"}, "1=10 2=2 5=5", late)
+	})
+	t.Run("with the first part", func(t *testing.T) {
+		w := begin(t)
+		w.writesAgo(time.Hour)
+		w.put("data/LOAD00000001.csv", []byte("id,n\n1,10\n"))
+		w.syncs("LOAD00000002.csv", []string{"id,n", "2,2"}, "1=10 2=2", late)
+	})
+}
+
 func TestAnUnreadPartOfTheOldLoadIsADoubt(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	w.writesAgo(9 * time.Hour)
