@@ -48,8 +48,14 @@ type input struct {
 	// start makes a new, empty source. It returns the options that name it, and what makes the source take some steps.
 	start func(*world) (options string, take func(from, to int))
 
-	// isTimeline says that later steps can remove or decide what earlier ones have sent, so the log depends on what the cycles have seen.
+	// isTimeline says that later steps can remove what earlier ones have sent, so the log depends on what the cycles have seen.
 	isTimeline bool
+
+	// mayAddDeletes says that the log may have a delete before a value that replaces its row anyway, or a time on a repeated delete.
+	mayAddDeletes bool
+
+	// isFaultless says that neither a doubt about the rows nor a refusal would be right.
+	isFaultless bool
 
 	// column is the only one that the rows of an outcome have, unless it is "". Formats spell numbers differently.
 	column string
@@ -118,6 +124,9 @@ func check(t *testing.T, r *rand.Rand, in input) {
 		if in.isTimeline {
 			got.log, want.log = nil, nil
 		}
+		if in.mayAddDeletes {
+			got.log, want.log = withoutRedundantDeletes(got.log), withoutRedundantDeletes(want.log)
+		}
 		// A refused cycle does not commit the records before the bad one in its segment, and a step can have many.
 		shorter := min(len(got.log), len(want.log))
 		if got.isRefused && want.isRefused && slices.Equal(got.log[:shorter], want.log[:shorter]) {
@@ -131,6 +140,23 @@ func check(t *testing.T, r *rand.Rand, in input) {
 	if want.hasFiles {
 		checkBackfill(t, r, in)
 	}
+}
+
+// withoutRedundantDeletes returns a log without what input.mayAddDeletes allows.
+func withoutRedundantDeletes(log []string) (rest []string) {
+	isDeleted := make(map[string]bool)
+	for _, line := range log {
+		untimed, _, _ := strings.Cut(line, "@")
+		key, _, hasValue := strings.Cut(strings.TrimPrefix(untimed, "-"), "=")
+		for hasValue && len(rest) > 0 && strings.Split(rest[len(rest)-1], "@")[0] == "-"+key {
+			rest = rest[:len(rest)-1]
+		}
+		if !hasValue && isDeleted[key] {
+			line = untimed
+		}
+		rest, isDeleted[key] = append(rest, line), !hasValue
+	}
+	return rest
 }
 
 func (o outcome) String() string {
@@ -171,6 +197,9 @@ func run(t *testing.T, r *rand.Rand, in input, cut way) outcome {
 		o.reasons = append(o.reasons, err.Error())
 	}
 	isSuspect := slices.ContainsFunc(o.doubts, func(kind manifest.DoubtKind) bool { return kind != manifest.DoubtLostColumn })
+	if in.isFaultless && (o.isRefused || isSuspect) {
+		t.Fatalf("%s\n%s\nwith %s:\n%s\n%q", w.Text, strings.Join(in.story, "\n"), cut.name, o, o.reasons)
+	}
 	if o.isRefused || isSuspect || len(o.log) == 0 {
 		return o
 	}

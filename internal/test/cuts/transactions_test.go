@@ -28,28 +28,34 @@ func (s txnStep) String() string {
 // inTransactions takes the steps in one partition, which is imported with its transactions.
 func inTransactions(options string, steps []txnStep) carrier {
 	return func(w *world) (string, func(from, to int)) {
-		cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "k"))
-		w.Cleanup(cluster.Close)
-		var clients []*kgo.Client
-		for _, more := range [][]kgo.Opt{nil, {kgo.TransactionalID("1")}, {kgo.TransactionalID("2")}} {
-			client, err := kgo.NewClient(append(more, kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ProducerLinger(0))...)
-			w.Must(err)
-			w.Cleanup(client.Close)
-			clients = append(clients, client)
-		}
-		isOpen := make(map[int]bool)
-		return fmt.Sprintf("from: 'kafka://%s/k', partition: 0%s", cluster.ListenAddrs()[0], options), func(from, to int) {
-			for _, s := range steps[from:to] {
-				client := clients[s.producer]
-				if s.producer > 0 && !isOpen[s.producer] {
-					w.Must(client.BeginTransaction())
-				}
-				isOpen[s.producer] = s.key != nil
-				if s.key == nil {
-					w.Must(client.EndTransaction(w.Context(), kgo.TransactionEndTry(s.commits)))
-				} else {
-					w.Must(client.ProduceSync(w.Context(), &kgo.Record{Topic: "k", Key: s.key, Value: s.value}).FirstErr())
-				}
+		address, take := w.startProducers(steps)
+		return fmt.Sprintf("from: '%s', partition: 0%s", address, options), take
+	}
+}
+
+// startProducers returns the address of a new topic with one partition, and what makes its producers take some steps.
+func (w *world) startProducers(steps []txnStep) (address string, take func(from, to int)) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "k"))
+	w.Cleanup(cluster.Close)
+	var clients []*kgo.Client
+	for _, more := range [][]kgo.Opt{nil, {kgo.TransactionalID("1")}, {kgo.TransactionalID("2")}} {
+		client, err := kgo.NewClient(append(more, kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ProducerLinger(0))...)
+		w.Must(err)
+		w.Cleanup(client.Close)
+		clients = append(clients, client)
+	}
+	isOpen := make(map[int]bool)
+	return fmt.Sprintf("kafka://%s/k", cluster.ListenAddrs()[0]), func(from, to int) {
+		for _, s := range steps[from:to] {
+			client := clients[s.producer]
+			if s.producer > 0 && !isOpen[s.producer] {
+				w.Must(client.BeginTransaction())
+			}
+			isOpen[s.producer] = s.key != nil
+			if s.key == nil {
+				w.Must(client.EndTransaction(w.Context(), kgo.TransactionEndTry(s.commits)))
+			} else {
+				w.Must(client.ProduceSync(w.Context(), &kgo.Record{Topic: "k", Key: s.key, Value: s.value}).FirstErr())
 			}
 		}
 	}
@@ -112,10 +118,21 @@ func transactionalEvents(r *rand.Rand) input {
 		rows:  func(*world) []string { return want },
 		start: inTransactions(", value: debezium"+pick(r, "", ", event-time: at"), steps),
 
-		// A cycle ends before the first open transaction. If another one spans that place, its marker is stored early. The events
-		// behind it then need no delete or time of their own, so only the rows are the same.
-		isTimeline: producers > 2,
+		mayAddDeletes: haveOverlap(steps), isFaultless: true,
 	}
+}
+
+// haveOverlap reports whether two transactions are open at once. A cycle ends before the first open transaction. If another one spans
+// that place, its marker is stored early, and the events behind it need no delete or time of their own.
+func haveOverlap(steps []txnStep) bool {
+	var isOpen [3]bool
+	for _, s := range steps {
+		isOpen[s.producer] = s.key != nil
+		if isOpen[1] && isOpen[2] {
+			return true
+		}
+	}
+	return false
 }
 
 func TestAnAbortedEventInTheSegmentBeforeLeavesNoTrace(t *testing.T) {
