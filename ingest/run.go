@@ -79,6 +79,9 @@ type Settings struct {
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
 
+	// Outcomes is for the Kafka sources of this module, which can look up how a transaction ends. Other programs leave it nil.
+	Outcomes cursor.Outcomes
+
 	// Paths is for the jobs of this module, which count the records that are read in batches. Other programs leave it nil.
 	Paths *record.Paths
 
@@ -292,7 +295,7 @@ func withAdvice(err, advice error) error {
 func (s Settings) stream(unit format.Unit, search *cursor.Search, open openFunc) *cursor.Stream {
 	return cursor.NewStream(cursor.Settings{
 		Format: s.Format, Unit: unit, Source: s.Source, Origin: s.Origin, Log: cursor.Log(s.Log), Grows: s.Grows, Search: search,
-		IsBeingWritten: s.IsBeingWritten, ResyncOf: s.ResyncOf, Piece: s.Piece,
+		IsBeingWritten: s.IsBeingWritten, ResyncOf: s.ResyncOf, Piece: s.Piece, Outcomes: s.Outcomes,
 	}, open)
 }
 

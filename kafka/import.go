@@ -112,6 +112,7 @@ func (c *Client) Import(ctx context.Context, t *manifest.Topic, partition int32,
 	s.Log.ID, s.Log.Partition, s.Log.Partitions = c.id(), c.nameOf(partition), len(c.Topic.Partitions)
 	s.Log.Begin, s.Log.End = segments.Some(begin), segments.Some(end.Stable)
 	s.Log.EndEpoch = segments.Null[int32]{V: end.Epoch, Valid: end.Epoch >= 0}
+	s.Outcomes = c.partition(partition).outcomes(end.Stable)
 	log := c.partition(partition).open(ctx, begin, end.Log)
 	defer log.Close()
 	result, err := ingest.Run(ctx, t, log, s)

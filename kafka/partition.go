@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // partition is one of the client's topic.
@@ -108,6 +110,22 @@ func (l *log) Read(b []byte) (int, error) {
 }
 
 func (l *log) Close() error { l.stop(); return nil }
+
+// outcomes looks up how the transactions end that are open below the last stable offset. Kafka has decided all of them, and a reply
+// names those that are aborted. It takes over p, whose requests then ask for one batch.
+func (p *partition) outcomes(stable int64) func(ctx context.Context, producer uint64, offset int64) (segments.Null[segments.Kind], error) {
+	p.maxBytes = 1
+	return func(ctx context.Context, producer uint64, offset int64) (kind segments.Null[segments.Kind], _ error) {
+		reply, _, err := p.fetch(ctx, offset, stable, committed)
+		if err != nil || len(reply.RecordBatches) == 0 {
+			return kind, err
+		}
+		if firsts := abortedIn(reply)[producer]; len(firsts) > 0 && firsts[0] <= offset {
+			return segments.Some(segments.KindAbort), nil
+		}
+		return segments.Some(segments.KindCommit), nil
+	}
+}
 
 // fetch reads some batches at an offset, and returns the next one to read.
 func (p *partition) fetch(ctx context.Context, at, end int64, i isolation) (*kmsg.FetchResponseTopicPartition, int64, error) {

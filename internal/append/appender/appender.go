@@ -187,6 +187,11 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.IsSplit && needsEarlier(rec) {
 		return fmt.Errorf("%w: they have positions, producers or transactions, or empty a table", ErrNeedsEarlier)
 	}
+	if CopiesFromEarlier(a, rec) {
+		if err := a.lookAheadForStage(ctx, rec); err != nil {
+			return err
+		}
+	}
 	if err := a.makeRoom(ctx, rec, &a.pair); err != nil {
 		return err
 	}
@@ -194,8 +199,13 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		return err
 	}
 	for _, guard := range in.Guards {
-		if err := a.ask(ctx, guard, rec); err != nil {
+		isAborted, err := a.ask(ctx, guard, rec)
+		if err != nil {
 			return err
+		}
+		if isAborted {
+			rec.Types = nil // the topic is not ready for them, and no table shows the record
+			break
 		}
 	}
 	if err := in.Admit(ctx, rec); err != nil {

@@ -13,7 +13,7 @@
 // what that writer has left. This is called a rebase.
 //
 // appender.go has the loop, tail.go decides what becomes of a record, columnbatch.go takes many at once, commit.go and upload.go write, parts.go keeps a slow store busy, rebase.go handles
-// conflicts, and batch.go lets small inputs share a commit. Package internal/append/cursor has the cursors. What a record means for the stored rows is
+// conflicts, outcomes.go looks ahead for aborts, and batch.go lets small inputs share a commit. Package internal/append/cursor has the cursors. What a record means for the stored rows is
 // left to a Stage.
 package appender
 

@@ -21,14 +21,29 @@ type Guard interface {
 }
 
 // ask asks a guard about a record that its cursor has not admitted yet. So a commit here ends before the record.
-func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
+//
+// isAborted says that the guard has not accepted the record, and that its transaction ends with an abort. Such a record is stored as it
+// is: it must neither change the stored rows nor stop the import.
+func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) (isAborted bool, _ error) {
 	if guard.Knows(rec) {
-		return nil
+		return false, nil
 	}
 	if isOld, err := a.isOld(ctx, rec); isOld || err != nil {
-		return err
+		return false, err
 	}
 	if isAccepted, err := guard.Accepts(ctx, a.base, rec); isAccepted || err != nil {
+		return false, err
+	}
+	if isAborted, err := a.isAborted(ctx, rec); isAborted || err != nil {
+		return isAborted, err
+	}
+	return false, a.resolve(ctx, guard, rec)
+}
+
+// resolve commits the records before one, and lets a guard make the topic ready for it.
+func (a *Appender) resolve(ctx context.Context, guard Guard, rec *Record) error {
+	certainty, err := a.abortAhead(ctx, rec, false)
+	if err != nil {
 		return err
 	}
 	if err := a.commit(ctx); err != nil {
@@ -39,6 +54,9 @@ func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
 	}
 	if isOld, err := a.isOld(ctx, rec); isOld || err != nil { // another import has got past it
 		return err
+	}
+	if hasOpenTransaction := a.base.MaxRead != a.base.Last; hasOpenTransaction && certainty != AllCommit {
+		a.doubtOutcome(rec) // first, so that it is committed with the first copy
 	}
 	if err := guard.Resolve(ctx, a.base, rec); err != nil {
 		return err

@@ -89,7 +89,7 @@ func (c *offsets) whyAlone(rec *appender.Record, err error, next int64) record.R
 	_, isOfTransaction := producerOf(rec)
 	end := c.settings.Log.End
 	switch {
-	case isOfTransaction:
+	case isOfTransaction, len(c.log.open) > 0 && appender.CopiesFromEarlier(c.run, rec):
 		return record.InTransaction
 	case rec.Offset.V != next, end.Valid && rec.Offset.V >= end.V:
 		return record.OffsetGap

@@ -27,13 +27,14 @@ type offsets struct {
 	late   []appender.Record // markers of open transactions past the end of the log
 	legacy *legacyOffsets    // nil unless release 0.1.0 has created the topic
 
-	ahead recordsAhead // see offsetbatches.go
+	ahead    recordsAhead       // see offsetbatches.go
+	outcomes map[uint64]outcome // the last one that was looked up for each producer; see outcomes.go
 }
 
 const adviceForOffsets option.Text = "if this is a new file, or a topic that was created again, use a new {source NAME}"
 
 func newOffsets(s *Settings) *offsets {
-	return &offsets{counted: counted{settings: s}, view: view{Log: s.Log, inTxn: make(map[uint64]bool)}}
+	return &offsets{counted: counted{settings: s}, view: view{Log: s.Log, inTxn: make(map[uint64]bool)}, outcomes: make(map[uint64]outcome)}
 }
 
 func (c *offsets) Load(ctx context.Context, a *appender.Appender) (err error) {
@@ -124,16 +125,9 @@ func (c *offsets) addMarkers(ctx context.Context, markers []appender.Record, bef
 }
 
 func (c *offsets) Admit(ctx context.Context, rec *appender.Record) error {
-	if !c.view.Begin.Valid || rec.Offset.V < c.view.Begin.V && !c.view.hasNew {
-		c.view.Begin, c.view.Partition = rec.Offset, cmp.Or(c.view.Partition, rec.Partition)
-		c.log = newPartition(c.source, &c.view)
-	}
-	isStored, err := c.has(ctx, rec)
+	isStored, err := c.locate(ctx, rec)
 	if err != nil {
 		return err
-	}
-	if err := c.checkOrder(rec, isStored); err != nil {
-		return c.settings.Unit.Bad(rec, err)
 	}
 	// Not all formats of Kafka have markers, and an earlier release has decoded some values otherwise.
 	if len(rec.Messages) > 0 && !(rec.IsRevised && c.settings.Format.BytesByContent) {
@@ -148,6 +142,21 @@ func (c *offsets) Admit(ctx context.Context, rec *appender.Record) error {
 	}
 	c.view.see(rec)
 	return nil
+}
+
+// locate reports whether the topic has a record. It returns an error if the record does not continue the log.
+func (c *offsets) locate(ctx context.Context, rec *appender.Record) (isStored bool, err error) {
+	if !c.view.Begin.Valid || rec.Offset.V < c.view.Begin.V && !c.view.hasNew {
+		c.view.Begin, c.view.Partition = rec.Offset, cmp.Or(c.view.Partition, rec.Partition)
+		c.log = newPartition(c.source, &c.view)
+	}
+	if isStored, err = c.has(ctx, rec); err != nil {
+		return false, err
+	}
+	if err := c.checkOrder(rec, isStored); err != nil {
+		return false, c.settings.Unit.Bad(rec, err)
+	}
+	return isStored, nil
 }
 
 func (c *offsets) has(ctx context.Context, rec *appender.Record) (bool, error) {
@@ -233,7 +242,9 @@ func (c *offsets) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 	switch {
 	case hasRows || c.markedLine > source.Lines:
 		to.Doubts = append(to.Doubts, c.doubtsOfStart()...)
-		source = c.counted.marked()
+		if c.markedLine >= source.Lines { // else the rows are markers before the first record of an input that lacks the last stored one
+			source = c.counted.marked()
+		}
 		source.Log = c.log.log(&c.marked)
 		if ledger := c.run.Ledger(); ledger.Valid {
 			source.Log.Ledger = ledger.V

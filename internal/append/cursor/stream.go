@@ -11,6 +11,7 @@
 // Where to find it:
 //
 //   - Detecting a different input under an existing source name: checksum.go.
+//   - Aborting a transaction of Kafka before its marker: outcomes.go.
 //   - An incomplete last line: unended.go; if its file is removed internal/source/files/partlyread.go.
 package cursor
 
@@ -34,6 +35,9 @@ type Settings struct {
 	Origin string // topic of Pulsar that the ledgers are of; may be empty
 	Log    Log    // of an input with offsets
 	Grows  bool   // an incomplete last line is no error, and is read by the next run
+
+	// Outcomes looks ahead in an input with offsets. It may be nil.
+	Outcomes Outcomes
 
 	// IsBeingWritten is that of ingest.Settings. It may be nil.
 	IsBeingWritten func() bool

@@ -67,8 +67,8 @@ func digestsOf(files []*File) []uint64 {
 	return digests
 }
 
-// hasStream reports whether one of the files can be read only once.
-func (in Found) hasStream() bool {
+// HasStream reports whether one of the files can be read only once.
+func (in Found) HasStream() bool {
 	return slices.ContainsFunc(in.Files, func(f *File) bool { return f.stream != nil })
 }
 

@@ -20,7 +20,7 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		return sample, nil
 	case err != nil:
 		return sample, err
-	case found.hasStream():
+	case found.HasStream():
 		return sample, source.Usagef("%s is a pipe or a device, and a sync needs files that it can read again", j.From)
 	case d.Log != nil: // its files cannot be decoded one by one
 		return source.Sample{IsPartial: true}, nil

@@ -37,7 +37,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 		}
 	}
 	t.warnOfWaiting(p)
-	isRecorded := t.Source != "" && !in.hasStream()
+	isRecorded := t.Source != "" && !in.HasStream()
 	if p.export == nil || (isRecorded && p.isApplied && !t.ResetReading) {
 		t.Result.State = ingest.AlreadyIngested
 		return nil
@@ -175,7 +175,7 @@ func (j *job) exportAs(record manifest.ExportRecord, files []*File, m *manifest.
 
 // checkCurrent finds the files of the job again, and returns ErrChanged if an export is no longer the one to apply.
 func (t *target) checkCurrent(ctx context.Context, in Found, was *export, probe probe) error {
-	if in.hasStream() {
+	if in.HasStream() {
 		return nil
 	}
 	found, err := t.job().findFiles(ctx)

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"path"
 	"regexp"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -67,7 +69,61 @@ func addPartition(ctx, working context.Context, t *source.Import, in files.Found
 		s.Log.End.Valid = true
 	}
 	s.Log.Begin = firstOffset(parts[0])
+	if !in.HasStream() {
+		s.Outcomes = (&markers{parts: parts, settings: s.Format}).outcome
+	}
 	return files.AddJoined(ctx, working, t, parts, s)
+}
+
+// markers finds out how the transactions in some segments end. Few imports ask, so it reads the segments at the first question.
+type markers struct {
+	parts    []*files.File
+	settings format.Settings
+
+	byProducer map[uint64][]marker // in order; nil until they are read
+}
+
+type marker struct {
+	offset int64
+	kind   segments.Kind
+}
+
+// outcome is an ingest.Settings.Outcomes.
+func (m *markers) outcome(ctx context.Context, producer uint64, offset int64) (kind segments.Null[segments.Kind], err error) {
+	if m.byProducer == nil {
+		if m.byProducer, err = m.read(ctx); err != nil {
+			return kind, err
+		}
+	}
+	own := m.byProducer[producer]
+	if next := sort.Search(len(own), func(i int) bool { return own[i].offset >= offset }); next < len(own) {
+		kind = segments.Some(own[next].kind)
+	}
+	return kind, nil
+}
+
+// read stops where the segments are damaged. The import reports that when it gets there.
+func (m *markers) read(ctx context.Context) (map[uint64][]marker, error) {
+	in := files.Join(ctx, m.parts)
+	defer in.Close()
+	s := m.settings
+	records, err := format.Open(in, format.Settings{Name: format.KafkaLog, MaxLineBytes: s.MaxLineBytes, MaxInflateBytes: s.MaxInflateBytes, Memory: s.Memory})
+	if err != nil {
+		return nil, err
+	}
+	defer records.Close()
+	found := make(map[uint64][]marker)
+	for rec := (format.Record{}); ; {
+		switch err := records.Next(&rec); {
+		case errors.Is(err, format.ErrBadRecord):
+		case err == io.EOF, errors.Is(err, format.ErrBadInput):
+			return found, nil
+		case err != nil:
+			return nil, err
+		case rec.Kind.IsMarker():
+			found[rec.Txn.Most] = append(found[rec.Txn.Most], marker{rec.Offset.V, rec.Kind})
+		}
+	}
 }
 
 // readPartition returns the segments in a partition's folder, and reads its metadata.

@@ -209,12 +209,11 @@ func (w *world) cursorOf(m *manifest.Manifest) string {
 
 // checkCursors checks that an import can go on exactly once from each version: its cursor has passed just the messages that it has.
 func (w *world) checkCursors(log brokerLog, messages []segments.Message) {
-	// Only the broker's first producer is checked. A job makes messages at its own time and under its own name, or copies that of a row.
-	first := slices.IndexFunc(messages, func(m segments.Message) bool { return time.Since(m.PublishTime.Time()) >= streamAge/2 })
-	if first < 0 { // all are behind an open transaction
+	if len(messages) == 0 { // all are behind an open transaction
 		return
 	}
-	producer := messages[first].Producer
+	// Only the broker's first producer is checked. A job makes messages under its own name, or copies that of a row.
+	producer := messages[0].Producer
 	seen := make(map[string]bool)
 	messages = slices.DeleteFunc(messages, func(m segments.Message) bool {
 		sent := fmt.Sprint(m.Producer, m.Sequence, m.Key)

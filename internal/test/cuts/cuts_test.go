@@ -89,7 +89,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	for name, generate := range map[string]func(*rand.Rand) input{
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
 		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "Avro": avroVersions, "aliases": avroRenames,
-		"transactions": transactionalEvents,
+		"transactions": transactionalEvents, "copies": transactionalCopies,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
