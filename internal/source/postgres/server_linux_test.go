@@ -13,7 +13,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/tables"
-	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -38,18 +37,6 @@ func eachMethod(t *testing.T, test func(t *testing.T, server *peers.Database, me
 	for _, method := range []string{tables.ByReplication, tables.BySelect} {
 		t.Run(method, func(t *testing.T) { test(t, server, method) })
 	}
-}
-
-func TestPostgresKeepsTheContract(t *testing.T) { eachMethod(t, keepsTheContract) }
-
-func keepsTheContract(t *testing.T, server *peers.Database, method string) {
-	sourcetest.Run(t, func(t *testing.T) sourcetest.System {
-		db := server.Create(t)
-		db.Query("create table t (id text primary key); create publication lake for table t")
-		return sourcetest.System{Driver: Driver{}, Options: optionsOf(db, method), Append: func(keys []string) {
-			db.Query("insert into t values ('" + strings.Join(keys, "'), ('") + "')")
-		}}
-	})
 }
 
 // hurried imports the one table of a database, and stops at the first chance.

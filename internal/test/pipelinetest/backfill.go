@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/parquet-go/parquet-go"
@@ -16,6 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
@@ -90,9 +92,37 @@ func (w *World) KilledAt(n int64, work func(context.Context, objstore.Store)) {
 }
 
 // TableRows returns the rows of a Delta table without the columns that have positions and publish times.
-func (w *World) TableRows(name string) (rows []string) {
+func (w *World) TableRows(name string) []string {
+	w.Helper()
+	return w.rowsIn(objstore.Below(w.Store, manifest.TableFolder(manifest.PlaceDelta, name)))
+}
+
+// TableVersions is TableRows for each version of a table, the newest first. None of their files may have been deleted.
+func (w *World) TableVersions(name string) (versions [][]string) {
 	w.Helper()
 	folder := objstore.Below(w.Store, manifest.TableFolder(manifest.PlaceDelta, name))
+	copied := new(mem.Store)
+	var commits []string
+	for e, err := range folder.List(w.Context(), "", "") {
+		w.Must(err)
+		isInLog, isCommit := strings.HasPrefix(e.Key, "_delta_log/"), strings.HasSuffix(e.Key, ".json")
+		if isInLog && isCommit {
+			commits = append(commits, e.Key)
+		}
+		if isCommit || !isInLog { // a checkpoint would bring later versions along
+			body, err := folder.Get(w.Context(), e.Key, e.Bytes)
+			w.Must(errors.Join(err, objstore.PutOnce(w.Context(), copied, e.Key, body)))
+		}
+	}
+	for _, commit := range slices.Backward(commits) {
+		versions = append(versions, w.rowsIn(copied))
+		w.Must(copied.Delete(w.Context(), commit))
+	}
+	return versions
+}
+
+func (w *World) rowsIn(folder objstore.Store) (rows []string) {
+	w.Helper()
 	snapshot, err := publish.NewDeltaLog(folder).Latest(w.Context())
 	w.Must(err)
 	for _, f := range snapshot.Files {
