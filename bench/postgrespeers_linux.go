@@ -1,45 +1,26 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 )
 
-// postgresBench has a server with the publication lake, and the programs that read it. A benchmark is a series of steps, in each of which
-// some programs read the same rows once, one after the other. After an error the methods do nothing, so only the end of a series checks err.
+// postgresBench has a server with the publication lake, and the programs that read it.
 type postgresBench struct {
-	*jobBench
-	db     *peers.Database
-	memory size // that compact may take
-
-	report report
-	err    error
-
-	step        string
-	first, last postgresCost // of the programs in the step
-}
-
-// postgresCost is what a program has used.
-type postgresCost struct {
-	usage
-	server            seconds // processor time
-	requests, commits int64   // of the topics of a cycle
+	*stepBench
+	db *peers.Database
 }
 
 // startPostgresBench starts the server, which the caller stops. Vacuums and checkpoints run only in settle, so that they disturb no measurement.
 func startPostgresBench(ctx context.Context, dir string, memory size) (_ *postgresBench, err error) {
-	b := &postgresBench{memory: memory}
-	b.report.columns = []string{"step", "program", "time", "against the first", "processor", "of the server", "memory", "requests", "commits"}
-	if b.jobBench, err = newJobBench(ctx, dir); err != nil {
+	b := new(postgresBench)
+	if b.stepBench, err = newStepBench(ctx, dir, memory, b.serverTime); err != nil {
 		return nil, err
 	}
 	if b.db, err = peers.LaunchPostgres(ctx, dir, "autovacuum=off", "checkpoint_timeout=1d", "max_wal_size=16GB", "shared_buffers=1GB"); err != nil {
@@ -70,34 +51,6 @@ func (b *postgresBench) settle() {
 	if b.err == nil {
 		b.err = exec.CommandContext(b.ctx, "sync", "--file-system", b.db.Data).Run()
 	}
-}
-
-// begin begins a step. Its first program is the one that the others are compared with.
-func (b *postgresBench) begin(step string) {
-	b.step = step
-	b.first = postgresCost{}
-}
-
-// measure runs a program other than compact sync, and reports it.
-func (b *postgresBench) measure(program string, run func() (usage, error)) {
-	b.run(run)
-	b.add(program, "", "")
-}
-
-func (b *postgresBench) run(run func() (usage, error)) {
-	if b.err != nil {
-		return
-	}
-	b.last = postgresCost{}
-	before := b.serverTime()
-	b.last.usage, b.err = run()
-	b.last.server = b.serverTime() - before
-	b.first = cmp.Or(b.first, b.last)
-}
-
-func (b *postgresBench) add(program string, requests, commits any) {
-	c := b.last
-	b.report.add(b.step, program, c.wall, ratio(c.wall, b.first.wall), c.cpu, c.server, c.peak, requests, commits)
 }
 
 // serverTime returns the processor time of all processes that the server has had. It first waits for the end of the connections,
@@ -133,50 +86,11 @@ func (b *postgresBench) ingest(table string, messages int) {
 
 // sync measures a whole cycle, and compares some tables with the database. It returns the ratio of its time against the first of the step.
 func (b *postgresBench) sync(messages int, tables ...string) float64 {
-	file := filepath.Join(b.dir, "sync.yaml")
-	b.err = cmp.Or(b.err, os.WriteFile(file, fmt.Appendf(nil, "sources: [{from: '%s', publication: lake}]\n", b.db.Address()), 0o600))
-	before := b.versions()
-	b.runCompact(messages, "sync", file)
-	b.last.commits = b.versions() - before
-	b.add("compact sync", b.last.requests, b.last.commits)
+	b.runSync(fmt.Sprintf("{from: '%s', publication: lake}", b.db.Address()), messages)
 	if b.err == nil && len(tables) > 0 {
 		b.err = b.check(tables)
 	}
 	return float64(ratio(b.last.wall, b.first.wall))
-}
-
-// versions counts the versions of all topics in the store of sync.
-func (b *postgresBench) versions() int64 {
-	files, _ := filepath.Glob(filepath.Join(b.dir, "sync", "*", "m", "*")) // the pattern is valid
-	return int64(len(files))
-}
-
-// runCompact runs a command that must add a number of messages. Its store is a folder with the name of the command.
-func (b *postgresBench) runCompact(messages int, command string, arguments ...string) {
-	arguments = append(arguments, "--store", filepath.Join(b.dir, command), "--max-memory", fmt.Sprint(int64(b.memory>>20), "MiB"), "--output", "json")
-	if folder := os.Getenv("LEDGERFOLD_BENCH_PROFILES"); folder != "" {
-		arguments = append(arguments, "--cpuprofile", filepath.Join(folder, command+"-"+strings.ReplaceAll(b.step, " ", "-")+".pprof"))
-	}
-	var out bytes.Buffer
-	b.run(func() (usage, error) {
-		cmd := exec.CommandContext(b.ctx, b.compact, append([]string{command}, arguments...)...)
-		cmd.Stdout = &out
-		return finish(cmd)
-	})
-	b.report.atMost(fmt.Sprintf("peak memory of %s (%s)", command, b.step), int64(b.last.peak), int64(b.memory))
-	added := 0
-	for answers := json.NewDecoder(&out); b.err == nil && answers.More(); {
-		var answer struct {
-			Messages int
-			Actual   struct{ Gets, Puts int64 }
-		}
-		b.err = answers.Decode(&answer)
-		added += answer.Messages
-		b.last.requests += answer.Actual.Gets + answer.Actual.Puts
-	}
-	if b.err == nil && added != messages {
-		b.err = fmt.Errorf("%s (%s) has added %d messages, want %d", command, b.step, added, messages)
-	}
 }
 
 // attach returns the statement that gives DuckDB the database, as db.

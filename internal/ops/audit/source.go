@@ -52,7 +52,9 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	}
 	followed := now
 	hasGap := func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLogGap && d.Version > r.seen.Version }
-	if now.Database() != nil && slices.ContainsFunc(now.Doubts, hasGap) { // the catch-up has repaired what the log had missed
+	table := now.Database()
+	isFollowedWhole := table != nil && (table.HoldsLog() || table.IsPolled) // elsewhere, some ordinary changes arrive by a comparison
+	if isFollowedWhole && slices.ContainsFunc(now.Doubts, hasGap) {         // the catch-up has repaired what the log had missed
 		followed = r.seen
 	}
 	r.seen = now

@@ -155,10 +155,10 @@ func (t *table) ImportSplit(ctx context.Context, to *source.Import, split source
 	if err := json.Unmarshal(split.What, &r.keys); err != nil {
 		return nil, err
 	}
-	if r.snapshot, err = openSnapshot(ctx, t.feed.conn); err != nil {
+	if r.snapshot, err = t.feed.openSnapshot(ctx); err != nil {
 		return nil, err
 	}
-	defer r.snapshot.conn.Close()
+	defer r.snapshot.close()
 	if err := r.snapshot.begin(ctx, planned.position, []*table{own}); err != nil {
 		return nil, err
 	}

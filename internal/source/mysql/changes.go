@@ -94,7 +94,7 @@ func (a *changeAdder) enter(row *chunkRow) {
 		return
 	}
 	a.txn, a.hasTxn, a.hasMoved = row.txn, true, true
-	a.cursor.Last, a.cursor.Rows, a.cursor.isInside = stamp{a.feed.sequence.At(row.txn), row.micros}, 0, true
+	a.cursor.Last, a.cursor.Rows, a.cursor.isInside = stamp{a.feed.sequence.At(row.txn), row.stamp}, 0, true
 	if a.cursor.Last == a.partial {
 		a.cursor.Rows = a.stored
 	}

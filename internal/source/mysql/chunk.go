@@ -36,8 +36,8 @@ type chunkRow struct {
 	from int32 // of a scan: where it begins in the data
 
 	// Of a change.
-	txn    uint64
-	micros int64
+	txn           uint64
+	micros, stamp int64
 }
 
 // run is rows that follow each other. It ends before a row with an index.
@@ -115,7 +115,7 @@ func (c *chunk) spellChanges(l *layout, log *changeLog) {
 			return c.spell(s.appendKey)
 		}
 		for range h.count {
-			row := chunkRow{oldKey: shred.NoValue, value: shred.NoValue, txn: h.txn, micros: h.micros}
+			row := chunkRow{oldKey: shred.NoValue, value: shred.NoValue, txn: h.txn, micros: h.micros, stamp: h.stamp}
 			if h.action == server.Update {
 				row.oldKey = nextKey()
 			}

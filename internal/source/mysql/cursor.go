@@ -45,7 +45,7 @@ type cursor struct {
 // stamp identifies a transaction.
 type stamp struct {
 	ID     gtid.ID `json:"gtid"`
-	Micros int64   `json:"micros,string"`
+	Micros int64   `json:"micros,string"` // see server.Txn.Stamp
 }
 
 // copyJob is what is left of a snapshot or a repair. The rows through a bound are as the table has them at the cursor, and the others may not be.

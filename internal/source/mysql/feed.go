@@ -66,10 +66,10 @@ func openFeed(ctx context.Context, address server.Address) (*feed, error) {
 
 // Close ends the connections and frees the spool.
 func (f *feed) Close() {
-	f.conn.Close()
 	if f.snapshot != nil {
-		f.snapshot.conn.Close()
+		f.snapshot.close()
 	}
+	f.conn.Close()
 	f.spool.Close()
 }
 
@@ -284,7 +284,7 @@ func (f *feed) takeSnapshot(ctx context.Context) error {
 			return err
 		}
 		if f.snapshot == nil {
-			f.snapshot, f.snapshotErr = openSnapshot(ctx, f.conn)
+			f.snapshot, f.snapshotErr = f.openSnapshot(ctx)
 		}
 		if f.snapshotErr == nil {
 			f.snapshotErr = f.snapshot.begin(ctx, f.position, needy)

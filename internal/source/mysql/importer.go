@@ -37,10 +37,11 @@ type importer struct {
 	txn    uint64
 	hasTxn bool
 
-	hasMoved   bool // the cursor has something to commit
-	hasScanned bool
-	isAtPoint  bool // the topic equals the table
-	isDone     bool // the cycle has nothing left for the topic
+	hasMoved     bool // the cursor has something to commit
+	hasBegunCopy bool
+	hasScanned   bool
+	isAtPoint    bool // the topic equals the table
+	isDone       bool // the cycle has nothing left for the topic
 
 	marked mark
 	turn   int64 // of the last commit
@@ -104,7 +105,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.snapshotErr
 	}
 	r.raiseDoubts()
-	canScan := r.hasSnapshot() && (r.plan.jumps || r.feed.snapshot.lower.HasAll(r.cursor.read()))
+	canScan := r.hasSnapshot() && (r.plan.jumps || r.plan.resumes || r.feed.snapshot.lower.HasAll(r.cursor.read()))
 	if err := r.addLane(ctx, job.isActive); err != nil {
 		return err
 	}
@@ -116,6 +117,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.waitForSnapshot()
 	}
 	if job.isActive {
+		r.hasBegunCopy = true
 		if err := r.copy(ctx); err != nil {
 			return err
 		}

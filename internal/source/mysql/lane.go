@@ -128,13 +128,14 @@ func (l *changeLog) hasChangesAfter(position gtid.Set) bool {
 type changeHeader struct {
 	txn    uint64 // its index in feed.sequence
 	micros int64
+	stamp  int64
 	action server.Action
 	image  int // its index in changeLog.images
 	count  int // of its changes
 }
 
 func (h *changeHeader) appendTo(dst []byte) []byte {
-	for _, n := range [...]uint64{h.txn, uint64(h.micros), uint64(h.action), uint64(h.image), uint64(h.count)} {
+	for _, n := range [...]uint64{h.txn, uint64(h.micros), uint64(h.stamp), uint64(h.action), uint64(h.image), uint64(h.count)} {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	return dst
@@ -146,7 +147,7 @@ func cutHeader(message []byte) (h changeHeader, images []byte) {
 		message = message[size:]
 		return n
 	}
-	h = changeHeader{next(), int64(next()), server.Action(next()), int(next()), int(next())}
+	h = changeHeader{next(), int64(next()), int64(next()), server.Action(next()), int(next()), int(next())}
 	return h, message
 }
 
@@ -163,7 +164,7 @@ func (l *changeLog) add(e *server.RowsEvent, txn server.Txn, index uint64) (_ ca
 	if err != nil {
 		return 0, false, err
 	}
-	h := changeHeader{txn: index, micros: txn.Micros, action: e.Action, image: len(l.images) - 1}
+	h := changeHeader{txn: index, micros: txn.Micros, stamp: txn.Stamp, action: e.Action, image: len(l.images) - 1}
 	hasNewKeys := e.Action == server.Insert
 	for rest := images; len(rest) > 0; h.count++ {
 		if e.Action == server.Update {

@@ -60,6 +60,9 @@ type plan struct {
 	// jumps says that the changes do not lead to the end of the cycle. The cursor goes there with the definition of the snapshot.
 	jumps bool
 
+	// resumes says that an earlier turn of this cycle has reached the end, and has paused in the snapshot.
+	resumes bool
+
 	mustCommit bool   // there is work even without changes
 	repair     string // why the topic is compared with its table; "" if it is not
 	gap        string // why the log does not continue the cursor; "" if it does
@@ -81,6 +84,13 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	}
 	p.next = *c
 	job := &p.next.Copy
+	if job.isActive && job.through == nil && !job.IsScanned && hasRows { // an erasure has removed the bound, or only changes have come so far
+		job.restart()
+	}
+	if c.isSame(t.paused) && c.Copy.isActive && c.position.HasAll(t.feed.position) {
+		p.resumes, p.mustCommit = true, true
+		return p, nil
+	}
 	if t.leavesAlone(c) {
 		p.isAhead, p.isBehind = true, c.Copy.isActive || c.isInside || t.feed.isCut || !c.position.HasAll(t.feed.position)
 		return p, nil
@@ -116,9 +126,6 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	if p.settles {
 		restart("some stored rows were in doubt")
 	}
-	if job.isActive && job.through == nil && !job.IsScanned && hasRows { // an erasure has removed the bound, or only changes have come so far
-		job.restart()
-	}
 	if job.Compares {
 		p.repair = cmp.Or(p.repair, "an earlier repair was unfinished")
 	}
@@ -133,7 +140,8 @@ func (t *table) leavesAlone(c *cursor) bool {
 		return t.lost == "" && !f.position.HasAll(c.read())
 	}
 	isWithinLane := t.changes != nil && c.position.HasAll(t.from.position) && f.position.HasAll(c.read()) && !c.position.HasAll(f.position)
-	return !isWithinLane || c.Copy.HasLaterRows || c.position.Has(t.endedAt) || !c.Definition.HasSameRows(t.from.Definition)
+	mayHaveLaterRows := c.Copy.HasLaterRows && !c.isSame(t.paused)
+	return !isWithinLane || mayHaveLaterRows || c.position.Has(t.endedAt) || !c.Definition.HasSameRows(t.from.Definition)
 }
 
 // isOverdue reports whether the cursor of an idle table should move on. Otherwise the server might purge the log behind it, and each cycle

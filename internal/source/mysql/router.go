@@ -92,7 +92,7 @@ func (r *router) Begin(txn server.Txn) error {
 	}
 	r.position.Add(txn.ID)
 	r.sequence.Append(txn.ID)
-	r.last = stamp{txn.ID, txn.Micros}
+	r.last = stamp{txn.ID, txn.Stamp}
 	for _, t := range r.probes[txn.ID] {
 		if t.from.Last != r.last {
 			t.lose(fmt.Sprintf("the transaction %s is another one than the topic has read, as after a restore of the database", txn.ID))

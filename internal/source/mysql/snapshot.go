@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +20,8 @@ import (
 // It holds the lock of a table only during a query. Between two queries, DDL can therefore replace the table, which then reads as empty
 // without an error, or give a name to another column. DDL is logged before its lock is freed. So after each query, the snapshot looks into
 // the new part of the log, and no row is used before that.
+//
+// MariaDB keeps these locks until the transaction ends. There the snapshot gives way as soon as a statement waits for one; see attend.
 type snapshot struct {
 	lower gtid.Set  // see server.Conn.BeginSnapshot
 	time  time.Time // of the server
@@ -26,22 +30,82 @@ type snapshot struct {
 	conn    *server.Conn
 	watched server.Offset         // through which the log was searched
 	altered map[catalog.Name]bool // has each table that may be read
+	locked  []catalog.Name        // that MariaDB has not freed
+	isOver  bool                  // it has given way
+
+	stopAttending func()
 }
 
-func openSnapshot(ctx context.Context, control *server.Conn) (*snapshot, error) {
-	conn, err := control.Again(ctx)
+// openSnapshot returns one that has not begun. Close it afterwards.
+func (f *feed) openSnapshot(ctx context.Context) (*snapshot, error) {
+	conn, err := f.conn.Again(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := conn.Exec(ctx, "set character_set_results = binary"); err != nil { // text comes as it is in the log
+	// Text comes as it is in the log. The server frees the snapshot of a process that has vanished.
+	if err := conn.Exec(ctx, "set character_set_results = binary, wait_timeout = 60"); err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return &snapshot{conn: conn}, nil
+	s := &snapshot{conn: conn}
+	attending, stop := context.WithCancel(context.Background())
+	var attendant sync.WaitGroup
+	attendant.Go(func() { s.attend(attending, f) })
+	s.stopAttending = func() {
+		stop()
+		attendant.Wait()
+	}
+	return s, nil
+}
+
+func (s *snapshot) close() {
+	s.stopAttending()
+	s.conn.Close()
+}
+
+// attend keeps the connection alive, and ends the snapshot if it blocks a statement. A failure shows in the next query.
+func (s *snapshot) attend(ctx context.Context, f *feed) {
+	const interval, intervalsPerPing = 250 * time.Millisecond, 40
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for ticks := 1; ; ticks++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		s.mu.Lock()
+		if len(s.locked) > 0 && f.isAwaited(ctx, s.locked) {
+			s.isOver, s.locked = true, nil
+			_ = s.conn.Exec(ctx, "rollback")
+		} else if ticks%intervalsPerPing == 0 {
+			_ = s.conn.Exec(ctx, "do 0")
+		}
+		s.mu.Unlock()
+	}
+}
+
+// isAwaited reports whether a statement may be waiting for the lock of one of some tables of MariaDB. A new reader would wait behind it.
+func (f *feed) isAwaited(ctx context.Context, tables []catalog.Name) bool {
+	const tablesAtOnce = 100
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for some := range slices.Chunk(tables, tablesAtOnce) {
+		var queries []string
+		for _, name := range some {
+			queries = append(queries, "select 1 from "+name.SQL()+" where false")
+		}
+		if f.conn.Exec(context.WithoutCancel(ctx), "set statement lock_wait_timeout = 0 for "+strings.Join(queries, " union all ")) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // begin takes a new snapshot for some tables, which has some transactions.
 func (s *snapshot) begin(ctx context.Context, wanted gtid.Set, tables []*table) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.altered = make(map[catalog.Name]bool)
 	for _, t := range tables {
 		s.altered[t.name] = false
@@ -61,12 +125,16 @@ func (s *snapshot) begin(ctx context.Context, wanted gtid.Set, tables []*table) 
 func (s *snapshot) query(ctx context.Context, table catalog.Name, sql string, keep func(row []byte) error) (took time.Duration, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.altered[table] {
+	if s.altered[table] || s.isOver {
 		return 0, database.ErrPaused
+	}
+	if s.conn.IsMariaDB && !slices.Contains(s.locked, table) {
+		s.locked = append(s.locked, table)
 	}
 	began := time.Now()
 	err := s.conn.Scan(ctx, sql, keep)
-	err = cmp.Or(err, s.conn.Unlock(ctx))
+	unlockErr := s.conn.Unlock(ctx)
+	s.isOver, err = errors.Is(unlockErr, server.ErrAltered), cmp.Or(err, unlockErr)
 	took = time.Since(began)
 	if err == nil {
 		err = s.watch(ctx)

@@ -36,6 +36,7 @@ type table struct {
 	loaded *manifest.Manifest // of the topic, when the feed read it; nil if there is none
 	err    error              // why the table fails alone in this cycle
 
+	paused  *cursor  // with which an import of this pass has paused, or nil
 	scanned *scanned // by the last copy of all rows, or nil
 }
 
@@ -206,6 +207,9 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.Repair = r.plan.repair
 	}
 	to.Result.IsUnfinished = err == nil && (!r.isDone || t.feed.isCut)
+	if to.Result.IsUnfinished && r.marked.cursor != nil && (r.hasBegunCopy || r.hasTxn) {
+		t.paused = &cursor{turn: r.turn, readAt: t.feed.now.UnixMicro()}
+	}
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.lag(&r.plan)
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)

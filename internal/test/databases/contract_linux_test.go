@@ -78,6 +78,13 @@ var contract = map[string]func(*world){
 		}
 		w.Equal("some cycles were unfinished", unfinished >= 3, true)
 	},
+	"one cycle finishes a copy in several turns": func(w *world) {
+		w.sql(insert("t", 1, 5000, "%[1]d, 'a'"))
+		w.turns = 1000
+		w.Equal("the import is finished", w.hurried("t", nil), true)
+		w.same("the topic", w.inTopic("t"), w.rows("t"))
+		w.Equal("the messages", len(w.log("t")), 5000)
+	},
 	"a migration adds only the rows that differ": func(w *world) {
 		w.sql(insert("t", 1, 3000, "%[1]d, 'a'"))
 		w.syncs("t")

@@ -273,6 +273,9 @@ type writer struct {
 func (w *workload) newWriter(number uint64, step func(*writer), tables ...string) *writer {
 	one := &writer{Rand: rand.New(rand.NewPCG(w.seed, number)), w: w, session: w.another().session, step: step, tables: tables}
 	one.oddness = []int{3, 10, 40, 1000}[one.IntN(4)]
+	if w.seed%4 == 0 { // a statement of any writer gives all histories a gap
+		one.oddness = 1000
+	}
 	return one
 }
 

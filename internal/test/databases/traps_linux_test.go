@@ -112,8 +112,8 @@ func (w *world) goesThrough(e event) {
 	w.sql("create table t (id int primary key, n int, s varchar(100))", insert("t", 1, 3, "%[1]d, 'a'"), cmp.Or(e.before, "do 0"))
 	w.Sync("")
 	w.sql(strings.NewReplacer("DB", w.session.Database, "`T`", "`t`").Replace(e.sql))
-	if w.server.Release == peers.MySQL9 && strings.Contains(e.before, " references ") && !strings.HasPrefix(e.sql, "alter") {
-		e.cost = isApplied
+	if w.server.Release == peers.MySQL9 && strings.Contains(e.before, " references ") { // it logs what foreign keys do
+		e.cost = map[bool]int{false: isApplied, true: isCompared}[strings.HasPrefix(e.sql, "alter")]
 	}
 	r := w.syncs("t")
 	w.Equal("the table is compared, because "+r.Repair, r.Repair != "", e.cost != isApplied)

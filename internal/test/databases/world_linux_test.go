@@ -43,6 +43,7 @@ type world struct {
 	*pipelinetest.World
 	options []string // of the source, as name=value
 	prefix  string   // of the names of its tables
+	turns   int      // that importWith gives an unfinished import at most
 
 	sql  func(statements ...string)
 	rows func(table string) []string // as SELECT * shows them
@@ -240,6 +241,9 @@ func (w *world) importWith(env source.Env, table string, between func()) (source
 		between()
 	}
 	r, err := matches[0].Import(ctx, env, topic)
+	for turn := 1; turn < w.turns && r.IsUnfinished && err == nil; turn++ {
+		r, err = matches[0].Import(ctx, env, topic)
+	}
 	return r, errors.Join(err, group.Acknowledge(ctx))
 }
 

@@ -150,6 +150,9 @@ func (s *MySQL) Start(options ...string) error {
 	return fmt.Errorf("the server has ended:\n%s", strings.Join(printed, "\n"))
 }
 
+// PID returns the process id of the running server.
+func (s *MySQL) PID() int { return s.server.Process.Pid }
+
 // Stop shuts the server down, if it runs.
 func (s *MySQL) Stop() { s.end(syscall.SIGTERM) }
 

@@ -38,7 +38,11 @@ var ErrEnough = errors.New("enough of the log was read")
 type Txn struct {
 	ID     gtid.ID
 	Micros int64 // when its first server has committed it, since 1970; MariaDB tells only seconds
-	IsXA   bool  // it is only prepared. MySQL says that with the statement XA START instead
+
+	// Stamp is a time in microseconds that is the same on each server. A replica of MariaDB keeps only those of the statements.
+	Stamp int64
+
+	IsXA bool // it is only prepared. MySQL says that with the statement XA START instead
 
 	MayLogCascades bool // its first server is recent enough; see Setup.LogsCascades
 }
@@ -156,6 +160,8 @@ type logReader struct {
 	isAtEnd bool
 	isInTxn bool
 
+	begun *Txn // of MariaDB, until its first event
+
 	lastUUID   [16]byte
 	lastSource string
 }
@@ -202,6 +208,12 @@ func (r *logReader) read(event []byte) error {
 	if r.isAtEnd {
 		return nil
 	}
+	if txn := r.begun; txn != nil {
+		txn.Stamp, r.begun = int64(h.Timestamp)*1e6, nil
+		if err := r.handler.Begin(*txn); err != nil {
+			return err
+		}
+	}
 	if err := r.handle(h.EventType, event); err != nil {
 		return err
 	}
@@ -244,7 +256,7 @@ func (r *logReader) handle(kind replication.EventType, event []byte) error {
 	case *replication.MariadbGTIDEvent:
 		const isPreparedXA = 64
 		id := gtid.ID{Source: strconv.FormatUint(uint64(e.GTID.DomainID), 10), Number: e.GTID.SequenceNumber, Server: e.GTID.ServerID}
-		return r.handler.Begin(Txn{ID: id, Micros: int64(parsed.Header.Timestamp) * 1e6, IsXA: e.Flags&isPreparedXA != 0})
+		r.begun = &Txn{ID: id, Micros: int64(parsed.Header.Timestamp) * 1e6, IsXA: e.Flags&isPreparedXA != 0}
 	case *replication.QueryEvent:
 		return r.handler.Statement(string(e.Schema), e.Query)
 	case *replication.RowsEvent:
@@ -267,6 +279,7 @@ func (r *logReader) txnOf(e *replication.GTIDEvent, h *replication.EventHeader) 
 	if txn.Micros == 0 { // it comes from a server before 8.0
 		txn.Micros = int64(h.Timestamp) * 1e6
 	}
+	txn.Stamp = txn.Micros
 	return txn
 }
 

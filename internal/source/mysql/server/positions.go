@@ -203,8 +203,8 @@ func (c *Conn) awaitXA(ctx context.Context) error {
 	return err
 }
 
-// Unlock frees the tables that the snapshot has read, and keeps the snapshot. An ALTER TABLE waits for these locks, and each write waits
-// behind it. Unlock fails if the server has ended the transaction, as it does after a deadlock.
+// Unlock frees the tables that a snapshot of MySQL has read, and keeps the snapshot. An ALTER TABLE waits for these locks, and each write
+// waits behind it. Unlock fails if the server has ended the transaction, as it does after a deadlock.
 func (c *Conn) Unlock(ctx context.Context) error {
 	err := c.Exec(ctx, "rollback to savepoint unlocked")
 	if hasCode(err, mysql.ER_SP_DOES_NOT_EXIST) {
