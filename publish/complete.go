@@ -119,8 +119,8 @@ func (r *run) draftBytes() int64 { return r.options.Memory / 2 }
 func (r *run) groupBytes() int64 { return min(max(r.options.Memory/16, batchBytes), 32<<20) }
 
 // reserve waits until there are memory and a core to make a file of a segment. One that needs more
-// than there is runs alone.
-func (r *run) reserve(ctx context.Context, from *segments.File) (release func(), err error) {
+// than there is runs alone. hasSpareCore says that two such files do not fit, but another batch of rows does.
+func (r *run) reserve(ctx context.Context, from *segments.File) (release func(), hasSpareCore bool, err error) {
 	const (
 		buffers = 24 << 20 // of reads and encoders
 		copies  = 5        // of a long value on its way
@@ -131,5 +131,6 @@ func (r *run) reserve(ctx context.Context, from *segments.File) (release func(),
 	}
 	n := min(buffers+r.groupBytes()+copies*largest+from.Info().Bytes, r.draftBytes())
 	n = max(n, r.draftBytes()/int64(runtime.GOMAXPROCS(0)))
-	return func() { r.memory.Release(n) }, r.memory.Acquire(ctx, n)
+	hasSpareCore = 2*n > r.draftBytes() && n+batchBytes+largest <= r.draftBytes()
+	return func() { r.memory.Release(n) }, hasSpareCore, r.memory.Acquire(ctx, n)
 }

@@ -79,7 +79,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	if err != nil {
 		return err
 	}
-	release, err := r.reserve(ctx, from)
+	release, hasSpareCore, err := r.reserve(ctx, from)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	body := new(segments.Buffer)
 	file, b := parquet.NewTableWriter(body, d.columns), columns.NewBuilder(d.schema)
 	file.LimitRowGroups(r.groupBytes())
-	to := &batchWriter{file: checked{file, d.columns, r.snapshot.Required}, isBehind: d.hasSpareCore}
+	to := &batchWriter{file: checked{file, d.columns, r.snapshot.Required}, isBehind: d.hasSpareCore || hasSpareCore}
 	d.wider, err = r.build(ctx, from, missing, b, d.sample, to)
 	if err = cmp.Or(to.wait(), err); err != nil || d.wider != nil {
 		return err

@@ -21,6 +21,10 @@ type chunk struct {
 	count int            // of its rows or changes
 	first database.Place // of a scan's rows
 
+	// The rows of a scan usually go straight into one batch, and are spelled only if the appender refuses that.
+	whole   *segments.Batch
+	lastRow int32 // where it begins in the data
+
 	text    []byte
 	rows    []chunkRow
 	runs    []run
@@ -49,6 +53,9 @@ type run struct {
 }
 
 func (c *chunk) reset() {
+	if c.whole != nil {
+		c.whole.Release()
+	}
 	for _, r := range c.runs {
 		r.values.Release()
 	}
@@ -141,6 +148,65 @@ type batchRule struct {
 	mostRowBytes int // of a value that needs no closer look at the memory
 }
 
+// isWorthBatch reports whether so many rows of a total size are. A chunk holds only few wide rows.
+func isWorthBatch(rows, bytes int) bool {
+	const leastWideRows, leastBytes = 64, 256 << 10
+	return rows >= database.LeastBatchRows || (rows >= leastWideRows && bytes >= leastBytes)
+}
+
+// makeWhole sets the batch of all rows of a scan, if they make one. Its messages have the headers of each.
+func (c *chunk) makeWhole(l *layout, width int, each segments.Message, rule batchRule) {
+	const groupRows = 128 // which stay in the cache from their first column to their last
+	if !isWorthBatch(c.count, len(c.data)) || len(c.data) > rule.mostRowBytes || !rule.IsOn() {
+		return
+	}
+	var table shred.Table
+	var members []*shred.Member
+	for _, f := range l.fields {
+		members = append(members, table.AddMember(f.name))
+	}
+	keys := shred.Array{Offsets: make([]int32, 1, c.count+1), Data: make([]byte, 0, 8*c.count)}
+	s, first, last := speller{layout: l}, each, each
+	cells := make([][]byte, groupRows*width)
+	var room []byte
+	for rest := c.data; len(rest) > 0; {
+		filled := 0
+		for ; filled < len(cells) && len(rest) > 0; filled += width {
+			var err error
+			c.lastRow, s.row = int32(len(c.data)-len(rest)), cells[filled:][:width]
+			if rest, err = server.CutRow(rest, s.row); err != nil {
+				table.Release()
+				return
+			}
+			keys.Data = s.appendKey(keys.Data)
+			keys.Offsets = append(keys.Offsets, int32(len(keys.Data)))
+			if first.Value == nil {
+				first.Value = s.appendValue(nil)
+			}
+		}
+		for i := range l.fields {
+			if s.bad != nil || !l.fields[i].typ.AddAll(members[i], cells[i:filled], width, &room) {
+				table.Release()
+				return
+			}
+		}
+	}
+	values := table.Finish(rule.MaxColumns())
+	if values == nil {
+		return
+	}
+	if !rule.SkipsJSON {
+		values.AddChecksum()
+	}
+	first.Key, last.Key, last.Value = keys.Text(0), keys.Text(c.count-1), s.appendValue(nil)
+	c.whole = segments.NewShreddedBatch(values, &keys, first, last)
+	c.whole.IsOfSnapshot = true
+	if c.whole.Bytes() > rule.MostBytes {
+		c.whole.Release()
+		c.whole = nil
+	}
+}
+
 // makeRuns divides the rows, and makes the columns of the runs that can be batches.
 func (c *chunk) makeRuns(rule batchRule) {
 	rowBytes := (&segments.Message{Producer: segments.Some(primarykey.Deleter)}).Bytes()
@@ -171,10 +237,11 @@ func (c *chunk) makeRuns(rule batchRule) {
 }
 
 func (c *chunk) addRun(from, end int, rule batchRule) {
-	if end-from < database.LeastBatchRows {
-		if from < end {
-			c.runs = append(c.runs, run{end: end, why: record.FewRows})
-		}
+	if from == end {
+		return
+	}
+	if last := c.rows[end-1]; !isWorthBatch(end-from, int(max(last.key.To, last.value.To)-c.rows[from].key.From)) {
+		c.runs = append(c.runs, run{end: end, why: record.FewRows})
 		return
 	}
 	r := run{end: end, keys: shred.Array{Offsets: make([]int32, 1, end-from+1), Data: make([]byte, 0, 8*(end-from))}}

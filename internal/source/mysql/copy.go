@@ -143,8 +143,8 @@ func (c *copier) newRowAdder(ctx context.Context, s *scan, moves bool) *rowAdder
 func (c *copier) addRange(ctx context.Context, s *scan, all keyRange) error {
 	a := c.newRowAdder(ctx, s, true)
 	defer a.chunks.Close()
-	err := s.each(ctx, all, func(_ int, rows []byte, _ int) error {
-		a.chunks.Filling.data = append(a.chunks.Filling.data, rows...)
+	err := s.each(ctx, all, func(_ int, rows []byte, count int) error {
+		a.chunks.Filling.data, a.chunks.Filling.count = append(a.chunks.Filling.data, rows...), count
 		return a.start()
 	})
 	if err != nil {
@@ -156,13 +156,14 @@ func (c *copier) addRange(ctx context.Context, s *scan, all keyRange) error {
 // start hands over the chunk that fills.
 func (a *rowAdder) start() error {
 	rule, isLarge := a.batchRule(), len(a.chunks.Filling.data) > 2*maxChunkBytes
+	each := a.Message(nil, nil)
 	err := a.chunks.Start(func(c *chunk) {
-		c.spellScan(a.scan.layout, len(a.scan.selected))
-		c.count = len(c.rows)
-		if a.changed != nil {
-			c.rows = slices.DeleteFunc(c.rows, func(row chunkRow) bool { return a.isChanged(a.identity(c.bytes(row.key))) })
+		if a.changed == nil {
+			c.makeWhole(a.scan.layout, len(a.scan.selected), each, rule)
 		}
-		c.makeRuns(rule)
+		if c.whole == nil {
+			a.spell(c, rule)
+		}
 	})
 	if err == nil && isLarge { // large rows go one at a time
 		return a.chunks.Flush()
@@ -170,9 +171,29 @@ func (a *rowAdder) start() error {
 	return err
 }
 
+// spell makes the runs of a chunk, without the rows that the log has decided.
+func (a *rowAdder) spell(c *chunk, rule batchRule) {
+	c.spellScan(a.scan.layout, len(a.scan.selected))
+	if a.changed != nil {
+		c.rows = slices.DeleteFunc(c.rows, func(row chunkRow) bool { return a.isChanged(a.identity(c.bytes(row.key))) })
+	}
+	c.makeRuns(rule)
+}
+
 func (a *rowAdder) addChunk(ctx context.Context, c *chunk) error {
 	if a.moves && a.hasRows && a.IsTimeOver() {
 		return database.ErrPaused
+	}
+	if whole := c.whole; whole != nil {
+		c.whole = nil
+		isTaken, err := a.AddBatch(ctx, whole, c.count, whole.Shredded().Bytes())
+		if isTaken {
+			return cmp.Or(a.pass(c, &chunkRow{from: c.lastRow}), ctx.Err())
+		}
+		if err != nil {
+			return err
+		}
+		a.spell(c, a.batchRule())
 	}
 	a.passed += int64(c.count - len(c.rows))
 	from := 0

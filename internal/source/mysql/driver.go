@@ -47,7 +47,7 @@ var anyScheme = lazy.Regexp(`^(?i:(jdbc:)?(mysql|mariadb)(\+\w+)?://)`) // also 
 // Accepts is that of source.Driver.
 func (Driver) Accepts(o *source.Options) bool { return anyScheme().MatchString(o.From) }
 
-// Definitions has none, because the option table is that of Postgres.
+// Definitions has none, because the driver of Postgres defines the option table for both.
 func (Driver) Definitions() []source.Definition { return nil }
 
 // Validate is that of source.Driver.

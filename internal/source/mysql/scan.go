@@ -31,6 +31,8 @@ type scan struct {
 
 	ranges []keyRange // that each has read
 	last   *fetched   // of them
+
+	spare chan []byte // the memory of blocks that were used
 }
 
 type orderColumn struct {
@@ -50,7 +52,7 @@ type keyRange struct {
 }
 
 func newScan(s *snapshot, t *catalog.Table, key []string, l *layout) *scan {
-	c := &scan{snapshot: s, table: t, layout: l}
+	c := &scan{snapshot: s, table: t, layout: l, spare: make(chan []byte, 2*chunksPerRange+2)}
 	for _, f := range l.fields {
 		c.selected = append(c.selected, f.typ.Expression(server.Quote(f.name)))
 	}
@@ -87,7 +89,7 @@ func (c *scan) from(r keyRange) (string, error) {
 	if c.index == nil {
 		return " from " + c.table.Name.SQL(), nil
 	}
-	conditions := []string{"true"}
+	sql, joint := fmt.Sprintf(" from %s force index (%s)", c.table.Name.SQL(), server.Quote(c.index.Name)), " where "
 	for side, b := range []bound{r.After, r.Through} {
 		if b == nil {
 			continue
@@ -96,9 +98,9 @@ func (c *scan) from(r keyRange) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("a bound in the index %s of %s: %w", c.index.Name, c.table.Name, err)
 		}
-		conditions = append(conditions, condition)
+		sql, joint = sql+joint+condition, " and "
 	}
-	return fmt.Sprintf(" from %s force index (%s) where %s", c.table.Name.SQL(), server.Quote(c.index.Name), strings.Join(conditions, " and ")), nil
+	return sql, nil
 }
 
 // beside returns the condition for the rows after a bound, or for all others. The server would not use the index for a comparison of rows.
@@ -146,11 +148,40 @@ type fetched struct {
 
 // block is the rows of one chunk.
 type block struct {
-	spill.Block
-	rows int
+	data    []byte // nil if it is in the spool
+	spooled spill.Block
+	rows    int
 }
 
-// fetch reads the first so many rows of a range, or all with the limit 0. The caller closes the spool of the result.
+// newBlock returns empty memory for the rows of a block.
+func (c *scan) newBlock() []byte {
+	select {
+	case data := <-c.spare:
+		return data
+	default:
+		return nil
+	}
+}
+
+// free ends the use of a range.
+func (c *scan) free(f *fetched) {
+	f.spool.Close()
+	for _, b := range f.blocks {
+		c.recycle(b.data)
+	}
+}
+
+func (c *scan) recycle(data []byte) {
+	if data = reused(data); data == nil {
+		return
+	}
+	select {
+	case c.spare <- data:
+	default:
+	}
+}
+
+// fetch reads the first so many rows of a range, or all with the limit 0. The caller frees the result.
 func (c *scan) fetch(ctx context.Context, r keyRange, limit int) (*fetched, error) {
 	sql, err := c.query(r)
 	if err != nil {
@@ -159,13 +190,18 @@ func (c *scan) fetch(ctx context.Context, r keyRange, limit int) (*fetched, erro
 	if limit > 0 {
 		sql += fmt.Sprint(" limit ", limit)
 	}
-	f := &fetched{keyRange: r, spool: spill.Spool{MemoryBytes: c.keptBytes}}
-	var data, lastRow []byte
-	count := 0
-	endBlock := func() error {
-		kept, err := f.spool.Add(data)
-		f.blocks, f.rows, f.bytes = append(f.blocks, block{kept, count}), f.rows+count, f.bytes+len(data)
-		data, count = data[:0], 0
+	f := &fetched{keyRange: r}
+	data, count := c.newBlock(), 0
+	var lastRow []byte
+	endBlock := func() (err error) {
+		b := block{rows: count}
+		f.rows, f.bytes, count = f.rows+count, f.bytes+len(data), 0
+		if int64(f.bytes) <= c.keptBytes {
+			b.data, data = data, c.newBlock()
+		} else {
+			b.spooled, err = f.spool.Add(data)
+		}
+		f.blocks, data = append(f.blocks, b), data[:0]
 		return err
 	}
 	f.took, err = c.snapshot.query(ctx, c.table.Name, sql, func(row []byte) error {
@@ -182,6 +218,7 @@ func (c *scan) fetch(ctx context.Context, r keyRange, limit int) (*fetched, erro
 	if err == nil && limit > 0 && f.rows == limit {
 		f.Through, err = c.boundOf(lastRow)
 	}
+	c.recycle(data)
 	if err != nil {
 		f.spool.Close()
 		return nil, err
@@ -253,18 +290,21 @@ func (c *scan) again(ctx context.Context, part int, use func(part int, rows []by
 	if err != nil {
 		return err
 	}
-	defer f.spool.Close()
+	defer c.free(f)
 	return f.each(part, use)
 }
 
 func (f *fetched) each(part int, use func(part int, rows []byte, count int) error) error {
 	var memory []byte
 	for _, b := range f.blocks {
-		rows, err := f.spool.Read(b.Block, &memory)
-		if err == nil {
-			err = use(part, rows, b.rows)
+		rows := b.data
+		if rows == nil {
+			var err error
+			if rows, err = f.spool.Read(b.spooled, &memory); err != nil {
+				return err
+			}
 		}
-		if err != nil {
+		if err := use(part, rows, b.rows); err != nil {
 			return err
 		}
 	}
@@ -274,7 +314,7 @@ func (f *fetched) each(part int, use func(part int, rows []byte, count int) erro
 // close frees the last range.
 func (c *scan) close() {
 	if c.last != nil {
-		c.last.spool.Close()
+		c.free(c.last)
 		c.last = nil
 	}
 }

@@ -101,7 +101,8 @@ func (w *world) twice(columns []string, rows [][]string) (scanned, logged []map[
 			all = append(all, fmt.Sprint("(", round*len(rows)+i, ", ", strings.Join(row, ", "), ")"))
 		}
 		w.sql("insert into t (id" + names + ") values " + strings.Join(all, ", "))
-		w.Equal("the repair", w.Sync("")[0].Repair, "")
+		r := w.Sync("")[0]
+		w.Equal("the repair, and whether there are batches", []any{r.Repair, r.Decoded.InBatches > 0}, []any{"", len(rows) > 1024})
 	}
 	for _, value := range w.values("t", readerlib.Latest) {
 		var row map[string]json.RawMessage
@@ -168,12 +169,16 @@ func (w *world) hasRandomValues() {
 	}
 	add("float", double)
 	add("double", double)
+	add("double", func() string { return fmt.Sprintf("%s0%s.%se%d", sign(), digits(6), digits(6), -r.IntN(9)) })
+	add("bigint", func() string { return sign() + "0" + digits(19) })
+	add("varchar(40)", func() string { return []string{"null", `'\\"ü'`, "'" + digits(30) + "'"}[r.IntN(3)] })
+	add("varbinary(40)", func() string { return "'" + digits(30) + "'" })
 	if !w.isMariaDB() {
 		add("json", func() string {
 			return fmt.Sprintf("json_object('d', %s, 'whole', %s1%se0, 'i', %s1%s, 'n', %s0%s.%s0)", double(), sign(), digits(24), sign(), digits(18), sign(), digits(20), digits(20))
 		})
 	}
-	rows := make([][]string, tier.Depth(w.T, 300, 3000))
+	rows := make([][]string, tier.Depth(w.T, 1100, 5000))
 	for i := range rows {
 		for _, maker := range makers {
 			rows[i] = append(rows[i], maker())

@@ -38,7 +38,7 @@ type Conn struct {
 // socket gives each read and write a time limit, so that a server which has vanished does not hold a cycle for ever.
 type socket struct {
 	net.Conn
-	reader *bufio.Reader // has the greeting; nil after that
+	reader *bufio.Reader
 	limit  time.Duration
 }
 
@@ -50,12 +50,10 @@ const (
 )
 
 func (s *socket) Read(p []byte) (int, error) {
-	if s.reader != nil && s.reader.Buffered() > 0 {
-		return s.reader.Read(p)
+	if s.reader.Buffered() == 0 {
+		_ = s.SetDeadline(time.Now().Add(s.limit)) // it fails only on a closed connection, as the read does
 	}
-	s.reader = nil
-	_ = s.SetDeadline(time.Now().Add(s.limit)) // it fails only on a closed connection, as the read does
-	return s.Conn.Read(p)
+	return s.reader.Read(p)
 }
 
 func (s *socket) Write(p []byte) (int, error) {
@@ -111,7 +109,7 @@ func (a Address) login(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, classify(ctx, err)
 	}
-	c := &Conn{address: a, socket: &socket{Conn: raw, reader: bufio.NewReader(raw), limit: loginLimit}}
+	c := &Conn{address: a, socket: &socket{Conn: raw, reader: bufio.NewReaderSize(raw, 256<<10), limit: loginLimit}}
 	defer c.watch(ctx)()
 	offersTLS, err := c.socket.offersTLS()
 	if err != nil {

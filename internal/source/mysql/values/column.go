@@ -9,6 +9,7 @@
 //
 //	column.go    the types, and the JSON of a cell
 //	image.go     the cells of a row image; binaryjson.go has those of JSON columns
+//	columns.go   a shortcut from the cells of a scan to the columns of a batch
 //	charset.go   conversions to UTF-8, with tables from the server
 package values
 
@@ -81,6 +82,7 @@ type Column struct {
 	family     family
 	isUnsigned bool
 	isPadded   bool // ZEROFILL
+	isRounded  bool // the server prints fewer digits than it has: of a FLOAT, or of a DOUBLE(M,D)
 	width      int  // bytes of a binary value of a fixed length
 
 	labels []string // of an enum or a set
@@ -109,7 +111,7 @@ func Parse(text, charset string) (c Column, _ error) {
 	first, second, _ := strings.Cut(arguments, ",")
 	length, _ := strconv.Atoi(first) // 0 for a type without one
 	scale, _ := strconv.Atoi(second)
-	c.Declared = c.declare(length, scale)
+	c.Declared, c.isRounded = c.declare(length, scale), f == floats || (f == doubles && arguments != "")
 	switch f {
 	case texts:
 		c.Charset = charset
@@ -188,7 +190,7 @@ func (c *Column) Spelling() string {
 // Expression returns what a scan selects for a column of this type. name is quoted.
 func (c *Column) Expression(name string) string {
 	switch {
-	case c.family == floats, c.family == doubles: // the server prints only six digits of a FLOAT
+	case c.isRounded:
 		return name + " + 0e0"
 	case c.family == bits, c.family == years, c.isPadded:
 		return name + " + 0"
@@ -273,10 +275,7 @@ func (c *Column) appendValue(dst, cell []byte) ([]byte, error) {
 	case integers, bits, years, decimals:
 		return append(dst, cell...), nil
 	case floats, doubles:
-		f, err := strconv.ParseFloat(string(cell), 64)
-		if f == 0 { // the expression of a scan loses the sign
-			f = 0
-		}
+		f, err := parseDouble(cell)
 		if c.family == floats {
 			return jsonvalue.AppendFloat(dst, float64(float32(f)), 32), err
 		}
@@ -302,6 +301,14 @@ func (c *Column) appendValue(dst, cell []byte) ([]byte, error) {
 		return nil, err
 	}
 	return appendText(dst, text)
+}
+
+func parseDouble(cell []byte) (float64, error) {
+	f, err := strconv.ParseFloat(string(cell), 64)
+	if f == 0 { // the expression of a scan loses the sign
+		f = 0
+	}
+	return f, err
 }
 
 func appendText(dst, text []byte) ([]byte, error) {
