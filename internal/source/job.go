@@ -125,7 +125,7 @@ type Result struct {
 
 	Rekeyed int64 // rows that have got a new primary key
 
-	// Repair says why the import has begun or continued to compare the topic with a table of Postgres, or is empty.
+	// Repair says why the import has begun or continued to compare the topic with a database table, or is empty.
 	Repair string
 
 	// KeyChange says why RekeyOrReplace has deleted the rows, or is empty.

@@ -67,6 +67,7 @@ var guides = map[string]func(*testing.T) pagetest.Guide{
 	"kafka":    kafkaGuide,
 	"pulsar":   pulsarGuide,
 	"postgres": postgresGuide,
+	"mysql":    mysqlGuide,
 }
 
 // Other tests run these guides, or they have no examples.
@@ -149,6 +150,24 @@ func postgresGuide(t *testing.T) pagetest.Guide {
 			psql.Stdin = strings.NewReader(text)
 			if out, err := psql.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", text, err, out)
+			}
+		},
+	}
+}
+
+func mysqlGuide(t *testing.T) pagetest.Guide {
+	server := peers.StartMySQL(t, peers.MySQL8, "--gtid-mode=OFF", "--enforce-gtid-consistency=OFF")
+	session, err := server.Connect("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(session.Close)
+	return pagetest.Guide{
+		Replace: []string{"localhost:3306", "127.0.0.1:" + server.Port},
+		Env:     []string{"MYSQL_PWD=PASSWORD"},
+		SQL: func(text string) {
+			if _, err := session.Query(strings.TrimSpace(text)); err != nil {
+				t.Fatal(err)
 			}
 		},
 	}

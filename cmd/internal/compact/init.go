@@ -39,6 +39,7 @@ func initCommand() program.Command {
   compact init pulsar://broker:6650/public/default/orders
   compact init postgres://user@host/shop --publication lake
   compact init postgres://user@replica/shop --method select
+  compact init mysql://user@host/shop
 
 Reads a sample of the source and writes a sync file for compact sync. It changes nothing in the source
 or the store, and never overwrites a file. The store is ./store unless you name another.

@@ -40,7 +40,7 @@ The JSON has these numbers as "rounds". A plan covers all new messages, in any m
 --price assumes that every message is kept, so most runs cost much less.
 
 With --backfill, the tasks also import the topic's source in the sync file: files, or the first
-snapshot of a Postgres table. The rounds are import, hash, resolve and write. On one machine:
+snapshot of a database table. The rounds are import, hash, resolve and write. On one machine:
   PLAN=$(compact plan orders --backfill --tasks 8 -o json | jq -r .plan)
   for first in 0 8 16 24; do
     seq $first $((first + 7)) | xargs -P 8 -n 1 compact task $PLAN || break

@@ -18,10 +18,10 @@ import (
 var userInfo = regexp.MustCompile(`(?i)\b(https?|s3|minio|file)://[^\s"'<>]*@|\b([a-z][a-z0-9+.-]*)://[^\s"'<>/]*@`)
 
 // noLogin matches what userInfo finds although it has no secret: a path with an "@", and the user of a database.
-var noLogin = regexp.MustCompile(`(?i)^(?:(?:s3|minio|file)://[^:@/]*/[^:?]*|postgres(?:ql)?://[^:@?]*)@$`)
+var noLogin = regexp.MustCompile(`(?i)^(?:(?:s3|minio|file)://[^:@/]*/[^:?]*|(?:postgres(?:ql)?|mysql|mariadb)://[^:@?]*)@$`)
 
 // examples are texts of the programs' own messages. They are never masked, even if a password happens to be one of their words.
-var examples = []string{"https://key:secret@host", "postgres://USER:PASSWORD@HOST", "ledgerfold.yaml"}
+var examples = []string{"https://key:secret@host", "postgres://USER:PASSWORD@HOST", "mysql://USER:PASSWORD@HOST", "ledgerfold.yaml"}
 
 // userName matches an access key id that a person has chosen, as is usual for MinIO. Such a name is no secret, and
 // is often part of the names of buckets and files too.
@@ -69,11 +69,11 @@ func secretsOf(variable string) []string {
 	switch {
 	case strings.HasSuffix(name, "_FILE"), strings.HasSuffix(name, "_DIR"), strings.HasSuffix(name, "_PATH"): // a path is no secret
 		return nil
-	case strings.HasSuffix(name, "_NAME"), !strings.Contains(name, "PASSWORD") && setting.MatchString(value): // as in SECRET_NAME and MAX_TOKENS
+	case strings.HasSuffix(name, "_NAME"), !strings.Contains(name, "PASSWORD") && name != "MYSQL_PWD" && setting.MatchString(value): // as in SECRET_NAME and MAX_TOKENS
 		return nil
 	case name == "AWS_ACCESS_KEY_ID" && userName.MatchString(value):
 		return nil
-	case name == "AWS_ACCESS_KEY_ID", strings.Contains(name, "SECRET"), strings.Contains(name, "TOKEN"), strings.Contains(name, "PASSWORD"):
+	case name == "AWS_ACCESS_KEY_ID", name == "MYSQL_PWD", strings.Contains(name, "SECRET"), strings.Contains(name, "TOKEN"), strings.Contains(name, "PASSWORD"):
 		return []string{value}
 	}
 	// An address, as of a proxy: scheme://user:password@host. MC_HOST_alias has

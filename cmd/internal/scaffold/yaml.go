@@ -82,7 +82,7 @@ func (w *writer) option(o Option) {
 }
 
 var (
-	postgresLogin = lazy.Regexp(`^(postgres(?:ql)?://[^:/@]*)(?::([^/@]*))?(@[^@]*)$`)
+	databaseLogin = lazy.Regexp(`^((?:postgres(?:ql)?|mysql|mariadb)://[^:/@]*)(?::([^/@]*))?(@[^@]*)$`)
 	anyLogin      = lazy.Regexp(`://([^/]*|[^/]*:.*)@`)
 	secretSetting = lazy.Regexp(`(?i)(^|[?&\s])[\w-]*(password|secret|token)[\w-]*\s*=`)
 	plainScalar   = lazy.Regexp(`^[\w./]([\w./:@=?&*+,-]*[\w./*=])?$`)
@@ -98,11 +98,14 @@ func (w *writer) value(key, text string) string {
 		return w.variable("LEDGERFOLD_"+strings.ToUpper(strings.ReplaceAll(key, "-", "_")), text)
 	}
 	variable, isAddress := addressVariables[key]
-	login := postgresLogin().FindStringSubmatch(text)
+	login := databaseLogin().FindStringSubmatch(text)
 	switch {
 	case !isAddress:
 	case secretSetting().MatchString(text), login == nil && anyLogin().MatchString(text):
 		return w.variable(variable, text)
+	case login != nil && login[2] != "" && !strings.HasPrefix(text, "postgres"):
+		w.secrets["MYSQL_PWD"] = login[2]
+		return scalar(login[1]+login[3]) + "  # password: MYSQL_PWD or ~/.my.cnf"
 	case login != nil && login[2] != "":
 		w.secrets["PGPASSWORD"] = login[2]
 		return scalar(login[1]+login[3]) + "  # password: PGPASSWORD or ~/.pgpass"

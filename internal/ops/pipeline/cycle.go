@@ -147,11 +147,11 @@ type Result struct {
 	// people, and may change.
 	Decoded record.PathCounts `json:"decoded,omitzero"`
 
-	// SourcePosition is the LSN of Postgres at which the topic stands after the cycle. It is the same for all topics of the source, and
-	// empty for one that is behind or has failed.
+	// SourcePosition is the LSN of Postgres, or the GTID set of MySQL, at which the topic stands after the cycle. It is the same for all topics of
+	// the source, and empty for one that is behind or has failed.
 	SourcePosition string `json:"source_position,omitempty"`
 
-	// Repair says why the cycle has begun or continued to compare the topic with its Postgres table, or is empty.
+	// Repair says why the cycle has begun or continued to compare the topic with its database table, or is empty.
 	// Messages includes the differences. The text is for people, and may change.
 	Repair string `json:"repair,omitempty"`
 

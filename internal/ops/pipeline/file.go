@@ -329,7 +329,7 @@ var login = regexp.MustCompile(`://([^/@]*)@`)
 var (
 	// passwordParameter matches a password among the parameters of a connection string of Postgres.
 	passwordParameter = lazy.Regexp(`((?:^|[?&\s])(?:ssl)?password\s*=\s*)('(?:[^'\\]|\\.)*'|[^&\s]+)`)
-	userOfDatabase    = lazy.Regexp(`^postgres(ql)?://[^/@:]*@[^@]*$`)
+	userOfDatabase    = lazy.Regexp(`^(postgres(ql)?|mysql|mariadb)://[^/@:]*@[^@]*$`)
 )
 
 // isUserOfDatabase reports whether the login of an address is only the name of a role. In other addresses it may be a token.

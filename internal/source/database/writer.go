@@ -9,7 +9,7 @@
 //	spelling.go   keys and values
 //	ingest.go     "compact ingest" for one table of a group
 //
-// Package sourcetest has the contract that every such source must keep.
+// Package internal/test/databases has the contract that every such source must keep.
 package database
 
 import (

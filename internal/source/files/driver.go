@@ -89,7 +89,7 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 func CheckAddress(from string) error {
 	m := source.Address.FindStringSubmatch(from)
 	if from == "-" || m != nil && !strings.EqualFold(m[1], "file") && !bucketAddress.MatchString(from) {
-		return source.Usagef("{from} must be a path, s3://bucket/prefix, minio://ALIAS/bucket/prefix, or a kafka://, pulsar:// or postgres:// address")
+		return source.Usagef("{from} must be a path, s3://bucket/prefix, minio://ALIAS/bucket/prefix, or a kafka://, pulsar://, postgres:// or mysql:// address")
 	}
 	return nil
 }

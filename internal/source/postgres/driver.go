@@ -41,13 +41,13 @@ func (Driver) Accepts(o *source.Options) bool {
 }
 
 func (Driver) Definitions() []source.Definition {
-	const group = "Postgres options"
+	const group = "Database options"
 	return []source.Definition{
-		{Name: tables.MethodOption, Group: group, Default: tables.ByReplication, Usage: "how changes are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
-		{Name: tables.PublicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
-		{Name: tables.TableOption, Group: group, Default: "all published tables; with select, all tables", Usage: "table to read, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
-		{Name: tables.InheritedOption, Group: group, Default: tables.IncludeInherited, Usage: "rows of tables that inherit from a table: include, which needs the method select, or omit"},
-		{Name: tables.SlotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
+		{Name: tables.MethodOption, Group: group, Default: tables.ByReplication, Usage: "how changes of Postgres are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
+		{Name: tables.PublicationOption, Group: group, Usage: "existing Postgres publication whose tables are replicated"},
+		{Name: tables.TableOption, Group: group, Default: "all tables; with a publication, those that it has", Usage: "table to read, as SCHEMA.TABLE, or for MySQL as TABLE or DATABASE.TABLE; a sync file also accepts a pattern such as sales.*"},
+		{Name: tables.InheritedOption, Group: group, Default: tables.IncludeInherited, Usage: "rows of Postgres tables that inherit from a table: include, which needs the method select, or omit"},
+		{Name: tables.SlotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "Postgres replication slot, created by the first import; each store needs its own"},
 	}
 }
 

@@ -16,7 +16,7 @@ var (
 		"no data is lost, and earlier commits are kept. Run the same command again")
 	// ErrDenied: the login or its permissions are wrong.
 	ErrDenied = exit.New(exit.Usage, "the source denies access",
-		"earlier commits are kept. Check the login (for Postgres also PGPASSWORD), and whether it may read the source")
+		"earlier commits are kept. Check the login (for a database also PGPASSWORD or MYSQL_PWD), and whether it may read the source")
 	// ErrLost: that the topic has, or had yet to read.
 	ErrLost = exit.New(exit.Corrupt, "the source has lost records",
 		"nothing was added after them")
