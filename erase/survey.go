@@ -111,7 +111,7 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 }
 
 // TopicsOfSameTable returns the other topics of a topic's database table: those that it had before it was renamed, and the ones
-// that follow it now. The first use of a survey reads the latest version of each topic of the store.
+// that follow it now or may have followed it. The first use of a survey reads the latest version of each topic of the store.
 func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (former, present []string, _ error) {
 	if err := s.read(ctx, t); err != nil {
 		return nil, nil, err
@@ -124,6 +124,8 @@ func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (form
 	for j, other := range s.tables {
 		isOfSameTable := j != i && own.IsOfSameTable(other) && other.Slot == own.Slot
 		switch {
+		case own.MayBeRenamedTo(other), other.MayBeRenamedTo(own):
+			present = append(present, s.names[j])
 		case !isOfSameTable:
 		case wasRenamed(other):
 			former = append(former, s.names[j])

@@ -29,6 +29,9 @@ type Database struct {
 	// because it may be the erased key. The source then compares the whole table.
 	CopiedThrough jsontext.Value `json:"copied_through,omitempty"`
 
+	// RenamedTo has the values of Table under which a table that is gone may live on, if its database does not tell for certain.
+	RenamedTo []string `json:"renamed_to,omitempty"`
+
 	Notes []string       `json:"notes,omitempty"` // for people: what the topic lacks of the table, or what has become of the table
 	State jsontext.Value `json:"state,omitempty"` // only the source reads it
 
@@ -68,6 +71,11 @@ func (d *Database) HoldsLog() bool { return d != nil && d.Slot != "" && !d.IsPol
 // IsOfSameTable reports whether two cursors follow one table, perhaps under different names. Either can be nil.
 func (d *Database) IsOfSameTable(other *Database) bool {
 	return d != nil && other != nil && d.Log == other.Log && d.Table == other.Table
+}
+
+// MayBeRenamedTo reports whether the table of another cursor may be this one under a later name. Either can be nil.
+func (d *Database) MayBeRenamedTo(other *Database) bool {
+	return d != nil && other != nil && d.Log == other.Log && slices.Contains(d.RenamedTo, other.Table)
 }
 
 // IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.

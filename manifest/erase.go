@@ -28,7 +28,7 @@ type Erasure struct {
 	// In is the version that the erasure has made. It is 0 if release 0.3.0 or an earlier one has made it.
 	In Version `json:"in,string,omitempty"`
 
-	// WasDeleted says that Postgres no longer has the erased row, however a cycle has found that out, before or after the erasure.
+	// WasDeleted says that the database no longer has the erased row, however a cycle has found that out, before or after the erasure.
 	// So any row that the database has later with this key is a new one.
 	WasDeleted bool `json:"deleted,omitempty"`
 

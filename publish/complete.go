@@ -131,6 +131,8 @@ func (r *run) reserve(ctx context.Context, from *segments.File) (release func(),
 	}
 	n := min(buffers+r.groupBytes()+copies*largest+from.Info().Bytes, r.draftBytes())
 	n = max(n, r.draftBytes()/int64(runtime.GOMAXPROCS(0)))
-	hasSpareCore = 2*n > r.draftBytes() && n+batchBytes+largest <= r.draftBytes()
+	if withBatch := n + batchBytes + largest; 2*n > r.draftBytes() && withBatch <= r.draftBytes() {
+		n, hasSpareCore = withBatch, true
+	}
 	return func() { r.memory.Release(n) }, hasSpareCore, r.memory.Acquire(ctx, n)
 }

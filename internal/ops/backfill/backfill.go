@@ -113,7 +113,11 @@ const layout = 2
 func basisOf(ctx context.Context, m *manifest.Manifest) (string, error) {
 	reading, readingErr := m.Reading(ctx)
 	binding, bindingErr := m.Binding(ctx)
-	text, err := json.Marshal([]any{layout, m.Settings.AsStored(), reading, binding, m.Database()})
+	var cursor any = m.Postgres // as it is stored, since Database leaves parts of it out
+	if m.DatabaseCursor != nil {
+		cursor = m.DatabaseCursor
+	}
+	text, err := json.Marshal([]any{layout, m.Settings.AsStored(), reading, binding, cursor})
 	return fmt.Sprintf("%.16x", sha256.Sum256(text)), errors.Join(readingErr, bindingErr, err)
 }
 

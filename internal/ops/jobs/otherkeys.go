@@ -129,8 +129,8 @@ func hold(r *erase.Result, isDryRun bool, held ...erase.Held) {
 	}
 }
 
-// eraseInTopicsOfSameTable repeats an erasure in the topics that have the rows of a Postgres table from before it was renamed. A topic
-// that follows the table now is only named, since its rows are current.
+// eraseInTopicsOfSameTable repeats an erasure in the topics that have the rows of a database table from before it was renamed. A topic
+// that follows the table now is only named, since its rows are current. So is one that may be of another table.
 func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic, o EraseOptions, r *Erased) error {
 	former, present, err := o.Survey.TopicsOfSameTable(ctx, t)
 	if err != nil {
@@ -152,7 +152,7 @@ func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic
 		}
 		if isPresent && there.Messages > 0 {
 			found := without(keys, there.NotFound)
-			hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: "it has the table under its new name", Command: eraseCommand(other, found...)})
+			hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: "it may have the same table under another name", Command: eraseCommand(other, found...)})
 		}
 		if !isPresent {
 			r.addFormer(name, there, isDryRun)

@@ -39,7 +39,8 @@ func (t *table) Divide(ctx context.Context, to *source.Import, tasks int) (d sou
 	r := t.newImporter(to, drop)
 	r.moveToEnd()
 	r.advanceTime(t.feed.snapshot.time.UnixMicro())
-	r.cursor.Definition, r.cursor.readAt = t.definition, t.feed.now.UnixMicro()
+	r.cursor.Definition, r.cursor.ReadAt = t.definition, t.feed.now.UnixMicro()
+	r.cursor.order = r.cursor.orderAfter(nil)
 	keys, err := t.newLayout(ctx, t.definition, func(string) bool { return false })
 	if err != nil {
 		return d, err
@@ -199,6 +200,7 @@ func (r *splitImporter) Load(ctx context.Context, a *appender.Appender) error {
 	if err := r.Begin(ctx, a); err != nil {
 		return err
 	}
+	r.origin = r.planned
 	r.cursor, r.turn, r.hasMoved = *r.planned, r.planned.turn, true
 	r.cursor.Copy.through, r.cursor.Copy.HasLaterRows = r.keys.After, true
 	return r.useDefinition(ctx, r.planned.Definition)

@@ -333,7 +333,7 @@ var errTimeIsOver = errors.New("the time is over")
 // digest passes the rows of a range to add, until reading ends. Its queries use ctx, because other tables share their connection.
 func (c *comparison) digest(ctx, reading context.Context, rows keyRange, add func(*database.TableRow) error) error {
 	mayPause := c.differing != nil && c.mayPause(c.scan)
-	var last []byte // the last row that was compared
+	var last []byte // the last row that was compared, and whose key the cursor may store
 	chunks := database.NewChunks(func(rows *chunk) (err error) {
 		defer rows.reset()
 		if mayPause && last != nil && c.IsTimeOver() {
@@ -345,8 +345,11 @@ func (c *comparison) digest(ctx, reading context.Context, rows keyRange, add fun
 			}
 			err = add(&rows.digests[i])
 		}
-		if rows.err == nil {
-			last = append(last[:0], rows.data[rows.rows[len(rows.rows)-1].from:]...)
+		for i, row := range slices.Backward(rows.digests) {
+			if _, isErased := c.erased[row.ID]; !isErased {
+				last = append(last[:0], rows.data[rows.rows[i].from:]...)
+				break
+			}
 		}
 		return cmp.Or(rows.err, err, context.Cause(reading))
 	})

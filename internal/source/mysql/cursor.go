@@ -19,9 +19,13 @@ const logName = "mysql"
 type cursor struct {
 	turn     int64
 	position gtid.Set // the topic has the changes of these transactions
-	readAt   int64    // when the cycle that has stored it began, by the clock of the server, in microseconds
+	order    uint64   // see orderAfter
 	isInside bool     // it also has the first Rows changes of Last
 	notes    []string
+
+	renamedTo []string // see manifest.Database
+
+	ReadAt int64 `json:"read_at,string"` // when the cycle that has stored it began, by the clock of the server, in microseconds
 
 	Name       catalog.Name        `json:"name"`
 	Definition *catalog.Definition `json:"table"` // at position
@@ -79,7 +83,7 @@ func cursorOf(m *manifest.Manifest) (*cursor, error) {
 		return nil, nil
 	}
 	d := m.DatabaseCursor
-	c := &cursor{turn: d.Turn, readAt: int64(d.Order), isInside: d.IsInsideTransaction, notes: d.Notes}
+	c := &cursor{turn: d.Turn, order: d.Order, isInside: d.IsInsideTransaction, notes: d.Notes, renamedTo: d.RenamedTo}
 	position, err := gtid.Parse(d.Position)
 	err = errors.Join(err, json.Unmarshal(d.State, c))
 	c.position, c.Copy.isActive = position, d.IsCopying
@@ -95,8 +99,8 @@ func cursorOf(m *manifest.Manifest) (*cursor, error) {
 // stored returns the cursor for a commit, without its turn.
 func (c *cursor) stored(engine string) *manifest.Database {
 	d := &manifest.Database{
-		Engine: engine, Log: logName, Table: c.Name.String(), Key: c.Definition.KeySpelling(), Position: c.position.String(), Order: uint64(c.readAt),
-		IsCopying: c.Copy.isActive, IsInsideTransaction: c.isInside, Notes: c.notes,
+		Engine: engine, Log: logName, Table: c.Name.String(), Key: c.Definition.KeySpelling(), Position: c.position.String(), Order: c.order,
+		IsCopying: c.Copy.isActive, IsInsideTransaction: c.isInside, Notes: c.notes, RenamedTo: c.renamedTo,
 	}
 	d.State, _ = json.Marshal(c) // it has only plain values, and names that the server has sent as UTF-8
 	if c.Copy.through != nil {
@@ -114,7 +118,17 @@ func (c *cursor) read() gtid.Set {
 	return all
 }
 
+// orderAfter returns manifest.Database.Order, which counts the transactions that the topic has passed. It goes on from an earlier cursor,
+// which can be nil, so that it does not fall if the server is restored.
+func (c *cursor) orderAfter(earlier *cursor) uint64 {
+	read := c.read()
+	if earlier == nil {
+		return read.Count()
+	}
+	return earlier.order + read.Count() - read.Common(earlier.read()).Count()
+}
+
 // isSame reports whether two cursors were stored by the same commit. Either can be nil.
 func (c *cursor) isSame(other *cursor) bool {
-	return c != nil && other != nil && c.turn == other.turn && c.readAt == other.readAt
+	return c != nil && other != nil && c.turn == other.turn && c.ReadAt == other.ReadAt
 }

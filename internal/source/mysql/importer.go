@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,7 @@ type importer struct {
 	*table
 	drop []string
 
+	origin *cursor // that the topic has, or for a resync the real topic; nil if there is none
 	plan   plan
 	cursor cursor  // through the last message that was added; see txn
 	layout *layout // of its definition
@@ -77,6 +79,9 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	r.cursor = r.plan.next
 	if d := r.Start.DatabaseCursor; d != nil {
 		r.turn = d.Turn
+	}
+	if r.origin, _ = cursorOf(r.Start); r.origin == nil { // the plan has read it
+		r.origin, _ = cursorOf(r.To.Env.ResyncOf) // a resync also replaces one that is damaged
 	}
 	return nil
 }
@@ -160,7 +165,7 @@ func (r *importer) moveToEnd() {
 	if f.last != (stamp{}) || r.plan.gap != "" {
 		c.Last = f.last
 	}
-	c.Name, c.IsGone, c.End = r.name, false, f.end
+	c.Name, c.IsGone, c.renamedTo, c.End = r.name, false, nil, f.end
 	c.LogsCascades = f.setup.LogsCascades && (c.LogsCascades || !f.isCut)
 	for _, note := range f.setup.Notes {
 		if !slices.Contains(c.notes, note) {
@@ -200,7 +205,7 @@ func (r *importer) addLast(ctx context.Context) error {
 	}
 	note := names.LostNote(r.name.String())
 	r.To.Warn(note + "; the topic keeps its last rows")
-	r.cursor.IsGone, r.cursor.notes = true, []string{note}
+	r.cursor.IsGone, r.cursor.notes, r.cursor.renamedTo = true, []string{note}, slices.Sorted(maps.Keys(r.newNames))
 	r.hasMoved, r.isDone, r.plan.settles = true, true, false
 	if !isWhole {
 		return nil
@@ -286,13 +291,14 @@ func (r *importer) Mark() {
 	}
 	c := r.cursor
 	if !r.IsSplit {
-		c.readAt = r.feed.now.UnixMicro()
+		c.ReadAt = r.feed.now.UnixMicro()
 	}
 	if r.hasTxn {
 		c.position = c.position.Clone()
 		c.position.AddAll(r.feed.start)
 		r.feed.sequence.AddTo(&c.position, r.txn)
 	}
+	c.order = c.orderAfter(r.origin)
 	r.marked = mark{c.stored(r.feed.conn.Engine()), r.isAtPoint, r.Findings()}
 }
 

@@ -61,6 +61,7 @@ type lane struct {
 	hasSkips bool                // the table has had changes since
 	hasMasks bool                // it has had inserts or updates after a cascade, which can hide what that did
 	named    map[string]bool     // the columns that DDL has named
+	newNames map[string]bool     // the tables that a RENAME has named since one has named this table; nil if none has
 
 	// For the snapshot. overlap is nil if the table is not read in it.
 	overlap    *changeLog

@@ -153,7 +153,7 @@ func (t *table) isOverdue(c *cursor) bool {
 		return c.LogsCascades != f.setup.LogsCascades
 	}
 	isFar := f.isCut || c.End.File != f.end.File || f.end.Bytes > c.End.Bytes+mostBytes
-	return isFar || f.now.Sub(time.UnixMicro(c.readAt)) > time.Hour || c.Last == stamp{}
+	return isFar || f.now.Sub(time.UnixMicro(c.ReadAt)) > time.Hour || c.Last == stamp{}
 }
 
 // hasWork reports whether an import with a plan commits anything.

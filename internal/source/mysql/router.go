@@ -131,6 +131,9 @@ func (r *router) Statement(database string, text []byte) error {
 			r.makeStale(t, byDDL)
 			t.noteColumnsIn(&s)
 		}
+		if t.isFormer && s.kind == definesTables && s.has("rename") && (t.newNames != nil || s.names(t.name)) {
+			r.noteNewNames(t, &s)
+		}
 		for _, parent := range t.parents() {
 			if s.mayRedefine(parent.Name) || (parent.IsMissing && s.names(parent.Name)) {
 				r.makeStale(t, byParentDDL)
@@ -138,6 +141,18 @@ func (r *router) Statement(database string, text []byte) error {
 		}
 	}
 	return nil
+}
+
+// noteNewNames collects what a table that is gone may be called now.
+func (r *router) noteNewNames(t *table, s *statement) {
+	if t.newNames == nil {
+		t.newNames = make(map[string]bool)
+	}
+	for _, other := range r.members {
+		if !other.isFormer && s.names(other.name) {
+			t.newNames[other.name.String()] = true
+		}
+	}
 }
 
 func (l *lane) noteColumnsIn(s *statement) {

@@ -208,7 +208,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	}
 	to.Result.IsUnfinished = err == nil && (!r.isDone || t.feed.isCut)
 	if to.Result.IsUnfinished && r.marked.cursor != nil && (r.hasBegunCopy || r.hasTxn) {
-		t.paused = &cursor{turn: r.turn, readAt: t.feed.now.UnixMicro()}
+		t.paused = &cursor{turn: r.turn, ReadAt: t.feed.now.UnixMicro()}
 	}
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.lag(&r.plan)

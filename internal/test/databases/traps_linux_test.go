@@ -1,7 +1,9 @@
 package databases_test
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
@@ -97,14 +101,19 @@ func TestEachEventEndsInARightTable(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) { onMySQL(t, server).goesThrough(e) })
 		}
-		for _, name := range slices.Sorted(maps.Keys(situations)) {
-			t.Run(name, func(t *testing.T) {
-				w := onMySQL(t, server)
-				w.sql("create table t (id int primary key, n int, s varchar(100))", insert("t", 1, 3, "%[1]d, 'a'"))
-				situations[name](w)
-			})
-		}
+		goThrough(t, server, situations)
 	})
+}
+
+// goThrough runs each case with the table t, which has the rows 1 to 3.
+func goThrough(t *testing.T, server *peers.MySQL, cases map[string]func(*world)) {
+	for _, name := range slices.Sorted(maps.Keys(cases)) {
+		t.Run(name, func(t *testing.T) {
+			w := onMySQL(t, server)
+			w.sql("create table t (id int primary key, n int, s varchar(100))", insert("t", 1, 3, "%[1]d, 'a'"))
+			cases[name](w)
+		})
+	}
 }
 
 func (w *world) goesThrough(e event) {
@@ -160,9 +169,9 @@ var situations = map[string]func(*world){
 	},
 	"a table that is swapped in behind the snapshot": func(w *world) {
 		w.syncs("t")
-		w.sql("alter table t comment 'stale'")
+		w.sql("alter table t comment 'stale'", "create table _t_gho like t") // the server would refuse a table that is newer than the snapshot
 		swap := func() {
-			w.sql("create table u like t", "insert into u select * from t", "rename table t to old, u to t", "drop table old")
+			w.sql("insert into _t_gho select * from t", "rename table t to old, _t_gho to t", "drop table old")
 		}
 		w.Equal("the import is finished", w.hurried("t", swap), false)
 		w.Equal("the messages", w.syncs("t").Messages, 0)
@@ -214,6 +223,37 @@ var situations = map[string]func(*world){
 		w.Equal("the bound", len(w.Latest("u").Database().CopiedThrough), 0)
 		w.Sync("")
 		w.same("the topic", w.inTopic("u"), w.rows("u")[1:])
+	},
+	"a comparison does not pause at an erased key": func(w *world) {
+		w.sql(insert("t", 4, 1500, "0, ''"))
+		for !w.hurried("t", nil) {
+		}
+		var keys [][]byte
+		for id := 1; id <= 1200; id++ {
+			keys = append(keys, fmt.Append(nil, id))
+		}
+		_, err := w.Runner.Erase(w.Context(), w.Topic("t"), keys, jobs.EraseOptions{})
+		w.Must(err)
+		w.sql("alter table t add c int default 1")
+		pauses := 0
+		for ; !w.hurried("t", nil); pauses++ {
+			var through [][]byte
+			w.Must(json.Unmarshal(w.Latest("t").Database().CopiedThrough, &through))
+			w.Equal("the bound is an erased key", slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, through[0]) }), false)
+		}
+		w.Equal("whether it has paused, and the rows", []any{pauses > 0, len(w.inTopic("t"))}, []any{true, 300})
+	},
+	"an erasure names the topic from before a rename": func(w *world) {
+		w.sql("create table dropped like t", "insert into dropped select * from t")
+		w.syncs("t")
+		w.sql("drop table dropped", "rename table t to between_names", "alter table between_names rename to u")
+		w.syncs("u")
+		for _, c := range [][3]string{{"u", "1", "t"}, {"t", "2", "u"}} {
+			r, _ := w.Runner.Erase(w.Context(), w.Topic(c[0]), [][]byte{[]byte(c[1])}, jobs.EraseOptions{})
+			if r.State != erase.Waiting || len(r.Held) != 1 || r.Held[0].Place != c[2] {
+				w.Fatalf("the erasure in %s is %s, and held by %+v", c[0], r.State, r.Held)
+			}
+		}
 	},
 	"a key without an index is checked": func(w *world) {
 		w.Text = fmt.Sprintf("sources: [{from: '%s', table: t, topic: t, key: n}]", w.server.Address(w.session.Database))

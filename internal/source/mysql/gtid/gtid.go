@@ -118,6 +118,16 @@ func (s Set) String() string {
 // IsEmpty reports whether the set has no transaction.
 func (s Set) IsEmpty() bool { return len(s.sources) == 0 }
 
+// Count returns the number of transactions.
+func (s Set) Count() (count uint64) {
+	for _, n := range s.sources {
+		for _, r := range n.ranges {
+			count += r.last - r.first + 1
+		}
+	}
+	return count
+}
+
 // Sources returns those with a transaction, sorted.
 func (s Set) Sources() []string { return slices.Sorted(maps.Keys(s.sources)) }
 

@@ -1,0 +1,121 @@
+package databases_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// before lets the source read through a proxy, which runs an event before it passes on a query with a text, until the event reports true.
+func (w *world) before(query string, event func() bool) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	w.Must(err)
+	var hasRun atomic.Bool
+	w.Cleanup(func() {
+		_ = listener.Close()
+		w.Equal("the source has sent "+query, hasRun.Load(), true)
+	})
+	relay := func(client net.Conn) {
+		defer client.Close()
+		server, err := net.Dial("tcp", "127.0.0.1:"+w.server.Port)
+		if err != nil {
+			return
+		}
+		defer server.Close()
+		go func() {
+			_, _ = io.Copy(client, server)
+			_ = client.Close()
+		}()
+		for packet := make([]byte, 64<<10); err == nil; {
+			var n int
+			n, err = client.Read(packet)
+			if bytes.Contains(packet[:n], []byte(query)) && !hasRun.Swap(true) {
+				hasRun.Store(event())
+			}
+			_, _ = server.Write(packet[:n])
+		}
+	}
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			go relay(client)
+		}
+	}()
+	w.options = []string{"from=mysql://lake:dummy@" + listener.Addr().String() + "/" + w.session.Database + "?ssl-mode=DISABLED"}
+	w.reads("")
+}
+
+// afterSnapshot is the first query after the start of a snapshot. What commits then is in the overlap, but not in the snapshot.
+const afterSnapshot = "savepoint unlocked"
+
+// races begin with the table t, which has the rows 1 to 3.
+var races = map[string]func(*world){
+	"the log decides the keys of the overlap": func(w *world) {
+		w.before(afterSnapshot, func() bool {
+			w.sql("update t set n = 7 where id = 1", "delete from t where id = 2", "update t set id = 4 where id = 3")
+			return true
+		})
+		w.syncs("t")
+	},
+	"an overlap that makes the table stale needs another snapshot": func(w *world) {
+		w.before(afterSnapshot, func() bool {
+			w.sql("set binlog_row_image = minimal", "update t set n = 7")
+			return true
+		})
+		w.syncs("t")
+	},
+	"a snapshot misses no transaction that is logged but not yet visible": func(w *world) {
+		w.syncs("t")
+		w.sql("alter table t comment 'stale'")
+		role := "rpl_semi_sync_master"
+		if !w.isMariaDB() {
+			role = "rpl_semi_sync_source"
+			w.sql("install plugin rpl_semi_sync_source soname 'semisync_source.so'")
+		}
+		w.sql(strings.ReplaceAll("set global ROLE_wait_point = after_sync, global ROLE_timeout = 1000, global ROLE_enabled = on", "ROLE", role))
+		defer w.sql("set global " + role + "_enabled = off")
+		writer, committed := w.another(), make(chan error)
+		go func() {
+			_, err := writer.session.Query("update t set n = 7") // no replica answers, so it waits for a second
+			committed <- err
+		}()
+		for len(w.query("select 1 from information_schema.processlist where state like 'Waiting for semi-sync%'")) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		w.Sync("")
+		w.Must(<-committed)
+		w.syncs("t")
+	},
+	"a resync does not undo a cycle, whatever the clock says": func(w *world) {
+		w.sql("set global init_connect = 'set timestamp = unix_timestamp() + 3600'")
+		var isResyncing atomic.Bool
+		w.before("force index", func() bool {
+			if !isResyncing.Load() {
+				return false
+			}
+			w.sql("set global init_connect = ''", "update t set n = 7")
+			w.Sync("")
+			return true
+		})
+		w.syncs("t")
+		isResyncing.Store(true)
+		report, err := w.Try(w.Context(), pipeline.Env{Resync: "t"})
+		if err := errors.Join(append(report.Errors(), err)...); !errors.Is(err, manifest.ErrConflict) {
+			w.Fatalf("the resync has ended with %v", err)
+		}
+		w.SyncWith(pipeline.Env{Resync: "t"}, "")
+		w.Equal("the messages", len(w.log("t")), 6)
+	},
+}
+
+func TestWhatHappensBetweenTwoQueriesEndsInARightTable(t *testing.T) {
+	eachMySQL(t, func(t *testing.T, server *peers.MySQL) { goThrough(t, server, races) })
+}
