@@ -323,8 +323,8 @@ func (f *File) readSource(d *syncfile.Document, line int, own, defaults keys) *s
 	return s
 }
 
-// login matches the user and the password in an address.
-var login = regexp.MustCompile(`://([^/@]*)@`)
+// login matches the user and the password in an address. A password can have an "@".
+var login = regexp.MustCompile(`://([^/@]*(?:@[^/?]*)?)@`)
 
 var (
 	// passwordParameter matches a password among the parameters of a connection string of Postgres.

@@ -117,8 +117,12 @@ func (c *copier) newScan(l *layout) *scan {
 	return s
 }
 
-// mayPause reports whether a later snapshot can go on behind a row of a scan.
-func (c *copier) mayPause(s *scan) bool { return s.isOfKey && !c.definition.IsUnguarded }
+// mayPause reports whether a later snapshot can go on behind a row of a scan. If the table goes stale during each pause, only a
+// copy without one can end.
+func (c *copier) mayPause(s *scan) bool {
+	const mostRestarts = 2
+	return s.isOfKey && !c.definition.IsUnguarded && c.cursor.Copy.Restarts <= mostRestarts
+}
 
 // rowAdder adds chunks of a scan.
 type rowAdder struct {

@@ -62,6 +62,8 @@ type copyJob struct {
 	Sweeps   bool   `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
 	Rekeys   bool   `json:"rekeys,omitzero"`   // a stored row with the key of a row of the table is another row
 
+	Restarts int `json:"restarts,omitzero"` // how often the table has gone stale during a pause, which has undone the progress
+
 	IsScanned bool `json:"scanned,omitzero"` // no row lies behind the bound
 
 	// HasLaterRows says that the tasks of a backfill have copied the rows, each at some time after the cursor. The topic equals the table
@@ -126,6 +128,15 @@ func (c *cursor) orderAfter(earlier *cursor) uint64 {
 		return read.Count()
 	}
 	return earlier.order + read.Count() - read.Common(earlier.read()).Count()
+}
+
+// hasAnother reports whether the cursor ends with another transaction than one of the log that has the same number.
+func (c *cursor) hasAnother(txn stamp) bool {
+	if c.Last.ID.Place() == txn.ID.Place() {
+		return c.Last != txn
+	}
+	end, _ := c.position.Last(txn.ID.Source)
+	return end != txn.ID
 }
 
 // isSame reports whether two cursors were stored by the same commit. Either can be nil.

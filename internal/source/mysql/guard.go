@@ -35,7 +35,7 @@ func (t *table) checkDrop(c *cursor, drop, remembered []string) error {
 func (t *table) mayBeNewNameOf(dropped string, were []catalog.Column, drop []string) string {
 	are := t.definition.Columns
 	was, is := catalog.Find(were, dropped), catalog.Find(are, dropped)
-	if was < 0 || is == was || (is >= 0 && !t.named[were[was].Name] && t.lost == "") {
+	if was < 0 || (is >= 0 && !t.named[were[was].Name] && t.lost == "") {
 		return ""
 	}
 	isNew := func(c catalog.Column) bool { return catalog.Find(were, c.Name) < 0 }

@@ -59,9 +59,11 @@ type lane struct {
 	stale    [causeCount]gtid.ID // the last transaction after the cursor with each cause; zero: none
 	endedAt  gtid.ID             // the first one that has ended the definition. changes has nothing from there on
 	hasSkips bool                // the table has had changes since
-	hasMasks bool                // it has had inserts or updates after a cascade, which can hide what that did
-	named    map[string]bool     // the columns that DDL has named
+	hasMasks bool                // it has had changes after a cascade that can hide what that did
+	named    map[string]bool     // the columns in DDL that may rename one
 	newNames map[string]bool     // the tables that a RENAME has named since one has named this table; nil if none has
+
+	hasHiddenUpdates bool // a cascade may have updated rows
 
 	// For the snapshot. overlap is nil if the table is not read in it.
 	overlap    *changeLog

@@ -19,7 +19,7 @@ func (t *table) checkContinuity(purged gtid.Set) {
 	if c == nil || t.err != nil {
 		return
 	}
-	switch isKnown := f.executed.HasAll(c.read()); {
+	switch isKnown := f.executed.HasAll(c.read()) && !f.executed.Contradicts(c.read()); {
 	case c.IsGone && t.isFormer:
 	case c.IsGone:
 		t.lose("the topic has not followed the table while that was gone")
@@ -99,6 +99,9 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	p.gap, p.takesChanges = t.lost, t.lost == ""
 	p.jumps = t.lost != "" || t.hasEnded()
 	restart := func(reason string) {
+		if job.through != nil || job.IsScanned {
+			job.Restarts++
+		}
 		job.restart()
 		p.repair = cmp.Or(p.repair, reason)
 	}

@@ -17,7 +17,7 @@ type router struct {
 	isEnough func() bool // is asked between transactions; it may be nil
 
 	watchers map[string]*watchers // by the name of a table; see keyOf
-	probes   map[gtid.ID][]*table // whose cursors end with a transaction
+	probes   map[gtid.ID][]*table // whose cursors end with a transaction; see gtid.ID.Place
 
 	txn       server.Txn
 	isKnown   bool // the feed has had this transaction
@@ -52,8 +52,11 @@ func (f *feed) newRouter(lower *gtid.Set) *router {
 		for _, parent := range t.parents() {
 			of(parent.Name).children = append(of(parent.Name).children, child{t, parent})
 		}
-		if t.changes != nil {
-			r.probes[t.from.Last.ID] = append(r.probes[t.from.Last.ID], t)
+		if t.changes == nil {
+			continue
+		}
+		for _, id := range append(t.from.position.Ends(), t.from.Last.ID) {
+			r.probes[id.Place()] = append(r.probes[id.Place()], t)
 		}
 	}
 	return r
@@ -93,8 +96,8 @@ func (r *router) Begin(txn server.Txn) error {
 	r.position.Add(txn.ID)
 	r.sequence.Append(txn.ID)
 	r.last = stamp{txn.ID, txn.Stamp}
-	for _, t := range r.probes[txn.ID] {
-		if t.from.Last != r.last {
+	for _, t := range r.probes[txn.ID.Place()] {
+		if t.from.hasAnother(r.last) {
 			t.lose(fmt.Sprintf("the transaction %s is another one than the topic has read, as after a restore of the database", txn.ID))
 		}
 	}
@@ -156,7 +159,7 @@ func (r *router) noteNewNames(t *table, s *statement) {
 }
 
 func (l *lane) noteColumnsIn(s *statement) {
-	if l.from == nil {
+	if l.from == nil || !(s.has("rename") || s.has("change")) {
 		return
 	}
 	if l.named == nil {
@@ -182,9 +185,20 @@ func (r *router) Rows(e *server.RowsEvent) error {
 		isLogged := r.setup.LogsCascades && r.txn.MayLogCascades && (c.from == nil || c.from.LogsCascades)
 		if !isLogged && r.mayCascade(e, c.parent) {
 			r.makeStale(c.table, byCascade)
+			c.noteCascade(e, c.parent, r.txn.ID)
 		}
 	}
 	return nil
+}
+
+// noteCascade follows an event of a parent that may have changed the table.
+func (l *lane) noteCascade(e *server.RowsEvent, parent catalog.Parent, id gtid.ID) {
+	if !l.follows(id) {
+		return
+	}
+	isUpdate := e.Action == server.Update && len(parent.OnUpdate) > 0
+	l.hasMasks = l.hasMasks || (isUpdate && l.hasHiddenUpdates) // it may undo the earlier one
+	l.hasHiddenUpdates = l.hasHiddenUpdates || isUpdate || parent.SetsNull
 }
 
 // route gives a member an event of its table.
@@ -197,7 +211,7 @@ func (r *router) route(t *table, e *server.RowsEvent) error {
 	if follows := t.follows(r.txn.ID); follows && t.hasEnded() {
 		t.hasSkips = true
 	} else if follows {
-		t.hasMasks = t.hasMasks || (t.stale[byCascade] != gtid.ID{} && e.Action != server.Delete)
+		t.hasMasks = t.hasMasks || t.hasHiddenUpdates || (t.stale[byCascade] != gtid.ID{} && e.Action != server.Delete)
 		c, isStale, err := t.changes.add(e, r.txn, index)
 		if err != nil {
 			return err
@@ -216,8 +230,15 @@ func (r *router) route(t *table, e *server.RowsEvent) error {
 
 // mayCascade reports whether an event of a parent can have changed its child.
 func (r *router) mayCascade(e *server.RowsEvent, parent catalog.Parent) bool {
-	if e.Action != server.Update || len(parent.OnUpdate) == 0 {
+	switch {
+	case e.Action != server.Update:
 		return e.Action == server.Delete && parent.OnDelete
+	case parent.IsVersioned:
+		return true
+	case len(parent.OnUpdate) == 0:
+		return false
+	case len(e.Types) != parent.Width: // a hidden column may have moved the others
+		return true
 	}
 	if !r.image.Is(e.Types, e.Meta) {
 		r.image = values.NewImage(e.Types, e.Meta)

@@ -139,6 +139,9 @@ func (s *snapshot) query(ctx context.Context, table catalog.Name, sql string, ke
 	if err == nil {
 		err = s.watch(ctx)
 	}
+	if errors.Is(err, server.ErrNoName) && s.watch(ctx) == nil && !s.altered[table] { // no DDL explains it, so a pause would not help
+		return took, err
+	}
 	if errors.Is(err, server.ErrAltered) || errors.Is(err, server.ErrNoLog) || (err == nil && s.altered[table]) {
 		return took, database.ErrPaused
 	}

@@ -29,8 +29,13 @@ const (
 )
 
 var (
-	// A comment with an exclamation mark is executed, so only its opening is left out.
-	leadingComments = lazy.Regexp(`^(?s:\s+|/\*m?!\d*|/\*.*?\*/|(?:#|-- )[^\n]*)*`)
+	// A comment with an exclamation mark is executed, so only its opening is left out. So are the settings that MariaDB takes for one statement.
+	leadingComments = lazy.Regexp(`^(?s:\s+|/\*m?!\d*|/\*.*?\*/|(?:#|-- )[^\n]*|set\s+statement\s.*?\sfor\s)*`)
+
+	// A table that is created from a query. If the log has that query, it lacks the rows that its functions have written.
+	newTable   = lazy.Regexp(`^create\s+(or\s+replace\s+)?(temporary\s+)?table\b`)
+	query      = lazy.Regexp(`\bselect\b|\bvalues\s*\(`)
+	quotedText = lazy.Regexp(`(?s)'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `|/\*[^!m].*?\*/|(?:#|-- )[^\n]*`)
 
 	statementKinds = []struct {
 		kind    statementKind
@@ -56,6 +61,9 @@ func parseStatement(database string, text []byte) statement {
 	}
 	s := statement{database: strings.ToLower(database), text: strings.ToLower(string(text))}
 	words := s.text[len(leadingComments().FindString(s.text)):]
+	if newTable().MatchString(words) && query().MatchString(quotedText().ReplaceAllString(words, " ")) {
+		return s
+	}
 	for _, k := range statementKinds {
 		if k.pattern().MatchString(words) {
 			s.kind = k.kind

@@ -26,9 +26,13 @@ func TestAStatementConcernsTheTablesThatItMayChange(t *testing.T) {
 		"CREATE OR REPLACE TABLE orders (id int)":              orders,
 		"DROP SCHEMA shop": orders,
 
-		"update a_view set n = 1": all,
-		"ROLLBACK TO `s`":         all,
-		"select f()":              all,
+		"create table x (`select` int comment 'select one') partition by range (n) (partition a values less than (1))": none,
+		"set statement lock_wait_timeout=5 for alter table orders force":                                               orders,
+
+		"create temporary table x /* it's new */ select f() as 'n'": all,
+		"update a_view set n = 1":                                   all,
+		"ROLLBACK TO `s`":                                           all,
+		"select f()":                                                all,
 	} {
 		s, got := parseStatement("shop", []byte(sql)), none
 		if s.mayRedefine(catalog.Name{Database: "shop", Table: "orders"}) {

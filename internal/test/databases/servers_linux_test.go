@@ -44,8 +44,8 @@ func (w *world) follow(replica *peers.MySQL) {
 func TestAFailoverCostsAComparisonOnlyIfItLosesTransactions(t *testing.T) {
 	eachMySQL(t, func(t *testing.T, primary *peers.MySQL) {
 		replica := peers.StartMySQL(t, primary.Release, "--log-slave-updates=ON")
-		whole, lossy := onMySQL(t, primary), onMySQL(t, primary)
-		for _, w := range []*world{whole, lossy} {
+		whole, lossy, late := onMySQL(t, primary), onMySQL(t, primary), onMySQL(t, primary)
+		for _, w := range []*world{late, whole, lossy} {
 			w.sql("create table t (id int primary key, n int)", "insert into t values (1, 1), (2, 2)", "begin", "update t set n = 3", "do sleep(1)", "commit")
 			w.syncs("t")
 		}
@@ -53,6 +53,8 @@ func TestAFailoverCostsAComparisonOnlyIfItLosesTransactions(t *testing.T) {
 		whole.follow(replica)
 		lossy.sql("insert into t values (9, 9)")
 		lossy.syncs("t")
+		late.sql("insert into t values (9, 9)")
+		late.syncs("t")
 
 		// The address stays the same.
 		primary.Kill()
@@ -70,6 +72,12 @@ func TestAFailoverCostsAComparisonOnlyIfItLosesTransactions(t *testing.T) {
 		whole.sql("insert into t values (5, 5)")
 		whole.Equal("the repair", whole.syncs("t").Repair, "")
 		whole.DoubtsOf("t")
+
+		// By the next cycle of this one, MariaDB has given the lost numbers to other transactions.
+		late.moveTo(replica)
+		late.sql("insert into t values (5, 5)", "insert into t values (6, 6)")
+		late.syncs("t")
+		late.DoubtsOf("t", manifest.DoubtLogGap)
 	})
 }
 

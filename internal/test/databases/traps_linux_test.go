@@ -75,6 +75,31 @@ var events = map[string]event{
 		before: cascading + "alter table t add foreign key (n) references p (id) on delete cascade",
 		sql:    "delete from p where id = 2; insert into t values (2, 1, 'a')", cost: hasGap,
 	},
+	"a system-versioned parent": {
+		before: "create table p (id int primary key) with system versioning; insert into p select id from t; alter table t add foreign key (n) references p (id) on delete cascade",
+		sql:    "delete from p where id = 2", cost: hasGap, only: "mariadb",
+	},
+	"a null that a delete hides": {
+		before: cascading + "alter table t add foreign key (n) references p (id) on delete set null", sql: "delete from p where id = 2; delete from t where id = 2", cost: hasGap,
+	},
+	"cascades that cancel out": {
+		before: cascading + "alter table t add foreign key (n) references p (code) on update cascade",
+		sql:    "update p set code = 8 where id = 2; update p set code = 2 where id = 2", cost: hasGap,
+	},
+	"children that are deleted before their parents": {
+		before: cascading + "alter table t add foreign key (n) references p (id) on delete cascade on update cascade",
+		sql:    "delete from t where n = 1; delete from p where id = 1; delete from t where n = 2; delete from p where id = 2", cost: isCompared,
+	},
+	"a function that writes while a table is created": {
+		before: "create function f() returns int deterministic begin update t set n = 7; return 1; end",
+		sql:    "set binlog_format = statement; create table x select f() as id", cost: hasGap, only: "mariadb",
+	},
+	"a table that is created from a query": {sql: "create table x (id int primary key) select id from t"},
+	"a column after an index on an expression": {
+		before: "create index e on t ((n + 1)); alter table t add c int", sql: "update t set c = 7", only: "mysql",
+	},
+	"a column after a hash index": {before: "alter table t add b text unique; alter table t add c int", sql: "update t set c = 7", only: "mariadb"},
+
 	"XA ROLLBACK":          {sql: "xa start 'x'; update t set n = 7; xa end 'x'; xa prepare 'x'; xa rollback 'x'", cost: hasGap},
 	"XA in one phase":      {sql: "xa start 'x'; update t set n = 7; xa end 'x'; xa commit 'x' one phase", cost: hasGap, only: "mysql"},
 	"minimal images":       {sql: "set binlog_row_image = minimal; update t set n = 7", cost: hasGap},
@@ -255,6 +280,37 @@ var situations = map[string]func(*world){
 			}
 		}
 	},
+	"an erased row does not return in silence under a longer key": func(w *world) {
+		w.sql("create table u (id time primary key)", "insert into u values ('10:00:00'), ('11:00:00')")
+		w.syncs("u")
+		w.erase("u", "10:00:00")
+		w.sql("alter table u modify id time(3)")
+		w.Sync("")
+		w.DoubtsOf("u", manifest.DoubtUnerased)
+	},
+	"a copy that each pause undoes stops pausing": func(w *world) {
+		w.sql(insert("t", 4, 6000, "1, ''"))
+		for id := 10; !w.hurried("t", nil); id++ {
+			w.Equal("the copy ends soon", id < 14, true)
+			w.sql(fmt.Sprint("set binlog_row_image = minimal; update t set s = ", id, " where id = 1"))
+		}
+		w.same("the topic", w.inTopic("t"), w.rows("t"))
+	},
+	"a key whose index is hidden from queries": func(w *world) {
+		w.reads("key: n")
+		w.sql("alter table t modify n int not null, add unique (n) " + map[bool]string{false: "invisible", true: "ignored"}[w.isMariaDB()])
+		w.syncs("t")
+	},
+	"a table with a column that the account does not see is refused": func(w *world) {
+		user := w.session.Database + "@'127.0.0.1'"
+		w.sql("create user "+user+" identified by 'du@mmy'", "grant replication slave, replication client on *.* to "+user,
+			"grant show view on "+w.session.Database+".* to "+user, "grant select (id, s) on t to "+user)
+		w.options = []string{"from=" + strings.Replace(w.server.Address(w.session.Database), "lake:dummy", w.session.Database+":du@mmy", 1)}
+		w.reads("")
+		w.fails("does not see all columns")
+		w.sql("grant select on t to " + user)
+		w.Equal("the source shows the password", strings.Contains(w.syncs("t").Source, "mmy"), false)
+	},
 	"a key without an index is checked": func(w *world) {
 		w.Text = fmt.Sprintf("sources: [{from: '%s', table: t, topic: t, key: n}]", w.server.Address(w.session.Database))
 		w.sql("alter table t drop primary key")
@@ -271,12 +327,12 @@ var situations = map[string]func(*world){
 		w.syncs("t")
 	},
 	"a dropped column that gives its name away": func(w *world) {
-		for _, migration := range []string{"change s contact varchar(100), add s int", "rename column s to n, rename column n to s"} {
+		for _, migration := range []string{"change s contact varchar(100), add s int", "rename column s to contact, add s int after n", "rename column s to n, rename column n to s"} {
 			w := onMySQL(w.T, w.server)
 			w.reads("drop: s")
 			w.sql("create table t (id int primary key, n int, s varchar(100))", insert("t", 1, 1, "1, 'secret'"))
 			w.Sync("")
-			w.sql("alter table t add c int default 1 after id")
+			w.sql("alter table t add c int default 1 after id, add d int after s")
 			w.Sync("")
 			w.sql("alter table t " + migration)
 			w.fails("may now be called")

@@ -18,6 +18,10 @@ type Parent struct {
 	Name     Name  `json:"name"`
 	OnDelete bool  `json:"on_delete,omitzero"`
 	OnUpdate []int `json:"on_update,omitempty"` // of the columns with these indexes
+	Width    int   `json:"width"`               // the number of its columns, as far as the server shows them
+
+	SetsNull    bool `json:"sets_null,omitzero"` // a delete may update rows of the other table
+	IsVersioned bool `json:"versioned,omitzero"` // so the log has its deletes as updates
 
 	IsMissing bool `json:"missing,omitzero"` // it does not exist, so its columns and its own parents are yet to come
 }
@@ -35,10 +39,13 @@ type Families struct {
 
 	keys    map[Name][]foreignKey
 	columns map[Name][]Column
+
+	isVersioned map[Name]bool
 }
 
 // ParentsOf returns the parents of a table, which can include that table. Its error is a failure.ErrDenied if the account may not read one.
 func (f *Families) ParentsOf(ctx context.Context, child *Table) (parents []Parent, _ error) {
+	setsNull := false
 	// reach finds what deletes rows of a table, if that matters, and what updates one of some columns.
 	var reach func(table Name, deletes bool, columns []string) error
 	reach = func(table Name, deletes bool, columns []string) error {
@@ -60,8 +67,10 @@ func (f *Families) ParentsOf(ctx context.Context, child *Table) (parents []Paren
 			}
 			at := slices.IndexFunc(parents, func(p Parent) bool { return p.Name == key.parent })
 			if at < 0 {
-				at, parents = len(parents), append(parents, Parent{Name: key.parent, IsMissing: f.columns[key.parent] == nil})
+				width := len(f.columns[key.parent])
+				at, parents = len(parents), append(parents, Parent{Name: key.parent, Width: width, IsVersioned: f.isVersioned[key.parent], IsMissing: width == 0})
 			}
+			setsNull = setsNull || (byDelete && key.onDelete != "CASCADE")
 			if !parents[at].add(byDelete, byUpdate, f.columns[key.parent]) {
 				continue
 			}
@@ -76,6 +85,9 @@ func (f *Families) ParentsOf(ctx context.Context, child *Table) (parents []Paren
 		all = append(all, strings.ToLower(c.Name))
 	}
 	err := reach(child.Name, true, all)
+	for i := range parents {
+		parents[i].SetsNull = setsNull
+	}
 	return parents, err
 }
 
@@ -105,7 +117,7 @@ func (f *Families) read(ctx context.Context, table Name) error {
 		return nil
 	}
 	if f.keys == nil {
-		f.keys, f.columns = make(map[Name][]foreignKey), make(map[Name][]Column)
+		f.keys, f.columns, f.isVersioned = make(map[Name][]foreignKey), make(map[Name][]Column), make(map[Name]bool)
 	}
 	row, err := f.Conn.Row(ctx, "show create table "+table.SQL())
 	switch {
@@ -122,6 +134,7 @@ func (f *Families) read(ctx context.Context, table Name) error {
 			f.columns[table] = append(f.columns[table], Column{Name: unquoted(name[1])[0]})
 		}
 	}
+	f.isVersioned[table] = strings.Contains(row[1], " WITH SYSTEM VERSIONING")
 	f.keys[table] = parseForeignKeys(table.Database, row[1])
 	return nil
 }

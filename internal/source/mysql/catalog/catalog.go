@@ -33,6 +33,8 @@ type Table struct {
 	Indexes []Index  // the unique ones, the primary key first
 
 	Rows, RowBytes int64 // estimates
+
+	hidesColumns bool // before or between Columns, so that these are not in their places in a row image
 }
 
 // Column is one of a table.
@@ -102,10 +104,12 @@ func Read(ctx context.Context, conn *server.Conn, database string, names ...stri
 	for _, row := range sortedByLast(rows) {
 		if t := tables[row[0]]; t != nil {
 			t.Columns = append(t.Columns, Column{row[1], row[2], row[3]})
+			t.hidesColumns = row[4] != strconv.Itoa(len(t.Columns))
 		}
 	}
 
-	rows, err = conn.Rows(ctx, "select table_name, index_name, column_name, nullable, collation, sub_part, index_type, seq_in_index "+
+	const method = "if(true /*!80000 and is_visible = 'YES' */ /*M!100600 and ignored = 'NO' */, index_type, 'hidden from queries')"
+	rows, err = conn.Rows(ctx, "select table_name, index_name, column_name, nullable, collation, sub_part, "+method+", seq_in_index "+
 		"from information_schema.statistics"+where+" and non_unique = 0")
 	if err != nil {
 		return nil, err
@@ -177,6 +181,9 @@ func (t *Table) Define(key []string) (d *Definition, refusal string) {
 		return nil, fmt.Sprintf("%s is system-versioned, so the log has its history in place of its changes", t.Name)
 	case !strings.EqualFold(t.Engine, "InnoDB"):
 		return nil, fmt.Sprintf("%s has the engine %s, which has no snapshots. To change that, run: ALTER TABLE %s ENGINE = InnoDB;", t.Name, t.Engine, t.Name.SQL())
+	case t.hidesColumns:
+		return nil, fmt.Sprintf("the account does not see all columns of %s, which the log has without their names. Grant SELECT on the whole table, "+
+			"and leave columns out with drop; for a generated primary key, turn on show_gipk_in_create_table_and_information_schema", t.Name)
 	}
 	for _, c := range t.Columns {
 		if _, err := values.Parse(c.Type, c.Charset); err != nil {

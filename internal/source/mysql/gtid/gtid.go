@@ -23,6 +23,9 @@ type ID struct {
 // isOfDomain reports whether a source is one of MariaDB.
 func isOfDomain(source string) bool { return len(source) <= len("4294967295") }
 
+// Place returns the id without its server. Two histories of MariaDB can have different transactions in one place.
+func (id ID) Place() ID { return ID{Source: id.Source, Number: id.Number} }
+
 func (id ID) String() string {
 	if isOfDomain(id.Source) {
 		return fmt.Sprintf("%s-%d-%d", id.Source, id.Server, id.Number)
@@ -140,6 +143,15 @@ func (s Set) Last(source string) (ID, bool) {
 	return ID{source, n.ranges[len(n.ranges)-1].last, n.server}, true
 }
 
+// Ends returns the last transaction of each source.
+func (s Set) Ends() (ends []ID) {
+	for _, source := range s.Sources() {
+		last, _ := s.Last(source)
+		ends = append(ends, last)
+	}
+	return ends
+}
+
 // Clone returns a copy that shares no memory.
 func (s Set) Clone() (c Set) {
 	c.AddAll(s)
@@ -216,6 +228,14 @@ func (s Set) HasAll(other Set) bool {
 		}
 	}
 	return true
+}
+
+// Contradicts reports whether two positions of MariaDB end with different transactions of the same number, as after a failover.
+func (s Set) Contradicts(other Set) bool {
+	return slices.ContainsFunc(s.Ends(), func(mine ID) bool {
+		theirs, _ := other.Last(mine.Source)
+		return mine.Place() == theirs.Place() && mine != theirs
+	})
 }
 
 // Common returns the transactions that both sets have.

@@ -21,6 +21,9 @@ var (
 	// ErrNoTable says that a table does not exist. It is an ErrAltered.
 	ErrNoTable = fmt.Errorf("%w, or is gone", ErrAltered)
 
+	// ErrNoName says that a table lacks a column or an index of a query. It is an ErrAltered.
+	ErrNoName = fmt.Errorf("%w, or differs from what the catalog says", ErrAltered)
+
 	// ErrNoLog says that the server cannot send its log from a position.
 	ErrNoLog = errors.New("the server cannot send its log from there")
 )
@@ -43,7 +46,8 @@ var classes = []struct {
 		mysql.ER_MUST_CHANGE_PASSWORD, mysql.ER_MUST_CHANGE_PASSWORD_LOGIN, errAccountLocked, errInsecureTransport, errMariaAccountLocked,
 	}},
 	{ErrNoTable, []uint16{mysql.ER_NO_SUCH_TABLE, mysql.ER_BAD_DB_ERROR}},
-	{ErrAltered, []uint16{mysql.ER_TABLE_DEF_CHANGED, mysql.ER_BAD_FIELD_ERROR, mysql.ER_KEY_DOES_NOT_EXITS, mysql.ER_LOCK_WAIT_TIMEOUT, mysql.ER_LOCK_DEADLOCK}},
+	{ErrNoName, []uint16{mysql.ER_BAD_FIELD_ERROR, mysql.ER_KEY_DOES_NOT_EXITS}},
+	{ErrAltered, []uint16{mysql.ER_TABLE_DEF_CHANGED, mysql.ER_LOCK_WAIT_TIMEOUT, mysql.ER_LOCK_DEADLOCK}},
 	{failure.ErrBlocked, []uint16{mysql.ER_CON_COUNT_ERROR, mysql.ER_TOO_MANY_USER_CONNECTIONS, mysql.ER_USER_LIMIT_REACHED}},
 	{failure.ErrUnreachable, []uint16{mysql.ER_SERVER_SHUTDOWN, mysql.ER_QUERY_INTERRUPTED, mysql.ER_NET_READ_INTERRUPTED, mysql.ER_NET_WRITE_INTERRUPTED, errMariaKilled}},
 	{ErrNoLog, []uint16{mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG}},

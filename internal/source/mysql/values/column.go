@@ -83,7 +83,7 @@ type Column struct {
 	isUnsigned bool
 	isPadded   bool // ZEROFILL
 	isRounded  bool // the server prints fewer digits than it has: of a FLOAT, or of a DOUBLE(M,D)
-	width      int  // bytes of a binary value of a fixed length
+	width      int  // bytes of a binary value of a fixed length, or decimals of a time
 
 	labels []string // of an enum or a set
 	hides  []bool   // for each label, whether the catalog may have replaced a character by "?"
@@ -102,6 +102,8 @@ func Parse(text, charset string) (c Column, _ error) {
 	switch {
 	case !isKnown:
 		return c, fmt.Errorf("has the unknown type %s", text)
+	case text == "year(2)":
+		return c, errors.New("has years of two digits")
 	case strings.Contains(attributes, "COMPRESSED"):
 		return c, errors.New("is COMPRESSED")
 	case strings.Contains(attributes, "mariadb-5.3"), strings.Contains(attributes, "binary format"):
@@ -118,7 +120,7 @@ func Parse(text, charset string) (c Column, _ error) {
 	case enums, sets:
 		c.Charset = "utf8mb4"
 		c.parseLabels(arguments, charset)
-	case binaries:
+	case binaries, times:
 		c.width = length
 	case uuids, addresses:
 		c.width = map[string]int{"uuid": 16, "inet6": 16, "inet4": 4}[c.name]
@@ -181,8 +183,8 @@ func (c *Column) Spelling() string {
 		return "text"
 	case decimals:
 		return fmt.Sprint("decimal ", c.Declared.Scale)
-	case binaries:
-		return fmt.Sprint("binary ", c.width)
+	case binaries, times:
+		return fmt.Sprint(c.name, " ", c.width)
 	}
 	return c.name
 }
