@@ -121,7 +121,7 @@ func (c *copier) newScan(l *layout) *scan {
 // copy without one can end.
 func (c *copier) mayPause(s *scan) bool {
 	const mostRestarts = 2
-	return s.isOfKey && !c.definition.IsUnguarded && c.cursor.Copy.Restarts <= mostRestarts
+	return s.isOfKey && !c.definition.IsUnguarded && !(c.plan.restarts && c.cursor.Copy.Restarts > mostRestarts)
 }
 
 // rowAdder adds chunks of a scan.

@@ -64,6 +64,7 @@ type plan struct {
 	resumes bool
 
 	mustCommit bool   // there is work even without changes
+	restarts   bool   // the copy begins at the first row because of what this cycle has found
 	repair     string // why the topic is compared with its table; "" if it is not
 	gap        string // why the log does not continue the cursor; "" if it does
 	flaw       string // why the topic's log lacks changes, although the repair makes its rows right; or ""
@@ -103,7 +104,7 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 			job.Restarts++
 		}
 		job.restart()
-		p.repair = cmp.Or(p.repair, reason)
+		p.restarts, p.repair = true, cmp.Or(p.repair, reason)
 	}
 	if t.lost != "" {
 		restart("the log has a gap")
