@@ -72,6 +72,14 @@ var races = map[string]func(*world){
 		})
 		w.syncs("t")
 	},
+	"a statement in the overlap needs another snapshot": func(w *world) {
+		w.sql("create view v as select * from t")
+		w.before(afterSnapshot, func() bool {
+			w.sql("set binlog_format = statement", "update v set n = 7")
+			return true
+		})
+		w.syncs("t")
+	},
 	"a snapshot misses no transaction that is logged but not yet visible": func(w *world) {
 		w.syncs("t")
 		w.sql("alter table t comment 'stale'")

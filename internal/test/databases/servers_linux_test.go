@@ -51,10 +51,10 @@ func TestAFailoverCostsAComparisonOnlyIfItLosesTransactions(t *testing.T) {
 		}
 		whole.sql("delete from t where id = 1")
 		whole.follow(replica)
-		lossy.sql("insert into t values (9, 9)")
-		lossy.syncs("t")
-		late.sql("insert into t values (9, 9)")
-		late.syncs("t")
+		for _, w := range []*world{late, lossy} {
+			w.sql("insert into t values (9, 9)")
+			w.syncs("t")
+		}
 
 		// The address stays the same.
 		primary.Kill()
