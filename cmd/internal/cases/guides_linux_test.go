@@ -173,6 +173,27 @@ func mysqlGuide(t *testing.T) pagetest.Guide {
 	}
 }
 
+func TestInitExcludesTheTablesThatMySQLRefusesAndSavesNoPassword(t *testing.T) {
+	t.Parallel()
+	server := peers.StartMySQL(t, peers.MySQL8)
+	session := server.Create(t)
+	if _, err := session.Query("create table t (id int primary key); create table keyless (n int); create table old (id int primary key) engine myisam"); err != nil {
+		t.Fatal(err)
+	}
+	programs, dir := newPrograms(t), t.TempDir()
+	for _, arguments := range [][]string{{"init", server.Address(session.Database)}, {"sync"}} {
+		cmd := programs.command(append([]string{"compact"}, arguments...)...)
+		cmd.Dir, cmd.Env = dir, append(cmd.Environ(), "MYSQL_PWD=dummy")
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), session.Database+".t") {
+			t.Fatalf("%s: %v\n%s", arguments[0], err, out)
+		}
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "ledgerfold.yaml"))
+	if err != nil || strings.Contains(string(text), "dummy") || strings.Count(string(text), "# Excluded, because") != 2 {
+		t.Errorf("%v\n%s", err, text)
+	}
+}
+
 func TestTheServiceOfSystemdRunsACycle(t *testing.T) {
 	t.Parallel()
 	unit, err := os.ReadFile(filepath.Join(module, "deploy", "ledgerfold.service"))

@@ -25,7 +25,7 @@ func ingestCommand() program.Command {
 		Args:  "TOPIC [FILE...]",
 		Flags: slices.Concat([]cli.Flag{
 			boolFlag("create", "create the topic if it does not exist"),
-			boolFlag("follow", "keep reading new records from Kafka or Pulsar until interrupted"),
+			boolFlag("follow", "keep reading new records from a broker or a database until interrupted"),
 			&cli.StringFlag{Name: "interval", Value: "10s", Usage: "with --follow: time between commits"},
 		}, program.OptionFlags(drivers.Definitions), program.FlagGroup("Limits", memoryFlag()), metricsFlags()),
 		Detail: `Examples:

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
 	"github.com/ledgerfold/ledgerfold/internal/store/storeurl"
@@ -103,6 +105,7 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	if len(matches) == 0 {
 		return nil, source.Missing(fmt.Errorf("the source has no topic or table that matches %q", d.Name))
 	}
+	matches, refused := withoutRefused(matches)
 	var entries []entry
 	for _, match := range matches {
 		a := advisor{match: match, source: d, limit: max(minSampleSize, sampleSize/len(matches)), maxMemory: r.MaxMemory}
@@ -130,7 +133,36 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	if names.IsPattern(d.Name) {
 		entries = r.underPattern(entries)
 	}
+	entries[0].exclude(refused)
 	return draft, draft.write(r, entries)
+}
+
+// withoutRefused takes out the tables that a database cannot follow, and returns the reasons by their names. If that would leave none,
+// it takes out nothing.
+func withoutRefused(matches []*source.Match) (others []*source.Match, refused map[string]error) {
+	refused = make(map[string]error)
+	for _, match := range matches {
+		if table, isTable := match.Source.(database.Table); isTable && table.Refusal() != nil {
+			refused[match.Name] = table.Refusal()
+		} else {
+			others = append(others, match)
+		}
+	}
+	if others == nil {
+		return matches, nil
+	}
+	return others, refused
+}
+
+// exclude leaves some tables out of a pattern, and says why.
+func (e *entry) exclude(refused map[string]error) {
+	tables := slices.Sorted(maps.Keys(refused))
+	for _, name := range tables {
+		e.evidence = append(e.evidence, fmt.Sprintf("Excluded, because %v", refused[name]))
+	}
+	if tables != nil {
+		e.options = append(e.options, Option{"exclude", tables})
+	}
 }
 
 var bareBroker = lazy.Regexp(`^(kafka|pulsar(\+ssl)?)://[^/]+/?$`)

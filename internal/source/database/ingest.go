@@ -43,7 +43,7 @@ func ingestOnce(ctx context.Context, d source.Driver, job *source.Job, topic str
 		return err
 	}
 	if len(matches) != 1 {
-		return source.Usagef("a topic takes one table, and this source has %d", len(matches)).WithHint("name one with {table SCHEMA.TABLE}, or let compact sync take all")
+		return source.Usagef("a topic takes one table, and this source has %d", len(matches)).WithHint("name one with {table NAME}, or let compact sync take all")
 	}
 	one, group := matches[0].Source.(Table), shared.Group(description.Group)
 	if err := one.Refusal(); err != nil {

@@ -42,7 +42,7 @@ import (
 // Driver is the source.Driver for addresses of MySQL and MariaDB.
 type Driver struct{}
 
-var anyScheme = lazy.Regexp(`^(?i:(jdbc:)?(mysql|mariadb)(\+\w+)?://)`) // also as other programs write it
+var anyScheme = lazy.Regexp(`^(?i:(jdbc:)?(mysql|mariadb)(\+\w+)?://|[^/]*@(tcp|unix)\()`) // also as other programs write it
 
 // Accepts is that of source.Driver.
 func (Driver) Accepts(o *source.Options) bool { return anyScheme().MatchString(o.From) }
@@ -158,6 +158,11 @@ func (f *feed) newMatch(name catalog.Name, o source.Options) *source.Match {
 	}
 	o.Format.Key = "" // the cursor knows the key, as it knows a primary key
 	return &source.Match{Name: name.String(), Options: o, Source: t}
+}
+
+// Unsubscribe is that of source.Unsubscriber.
+func (Driver) Unsubscribe(context.Context, *source.Job, string, func(source.Slot) error) (string, error) {
+	return "", source.Usagef("MySQL keeps nothing for a sync, so there is nothing to remove")
 }
 
 // Ingest adds one table. With Env.Again it does so again and again.

@@ -37,7 +37,7 @@ var causes = [causeCount]struct {
 	endsDefinition bool // the later row images cannot be read with the topic's definition
 	missesWrites   bool // the log lacks changes, whether a comparison finds any or not
 }{
-	byDDL:          {"a statement has altered, truncated or replaced the table", true, false},
+	byDDL:          {"a statement may have altered, truncated or replaced the table", true, false},
 	byMisfit:       {"some changes have other columns than the table had", true, true},
 	byStatement:    {"the log has a statement in place of its rows, or rows that were rolled back", false, true},
 	byPartialImage: {"a session has logged only parts of rows", false, true},

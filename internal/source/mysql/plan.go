@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/gtid"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
@@ -21,6 +22,8 @@ func (t *table) checkContinuity(purged gtid.Set) {
 	}
 	switch isKnown := f.executed.HasAll(c.read()) && !f.executed.Contradicts(c.read()); {
 	case c.IsGone && t.isFormer:
+	case c.Name != t.name && !f.pass.IsResync:
+		t.err = source.Usagef("the topic follows %s, and not %s. Use another topic, or replace its rows with %w", c.Name, t.name, commandline.Resync(t.Topic))
 	case c.IsGone:
 		t.lose("the topic has not followed the table while that was gone")
 	case c.Name != t.name:

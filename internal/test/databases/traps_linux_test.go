@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -310,6 +311,12 @@ var situations = map[string]func(*world){
 		w.fails("does not see all columns")
 		w.sql("grant select on t to " + user)
 		w.Equal("the source shows the password", strings.Contains(w.syncs("t").Source, "mmy"), false)
+	},
+	"a topic does not take another table by mistake": func(w *world) {
+		w.sql("create table u like t")
+		w.hurried("t", nil)
+		err := drivers.Ingest(w.Context(), "t", w.sourceOptions("u"), source.Env{Store: w.Store})
+		w.Equal(fmt.Sprint("the error ", err, " names the table, and the rows"), []any{strings.Contains(fmt.Sprint(err), "the topic follows"), len(w.inTopic("t"))}, []any{true, 3})
 	},
 	"a key without an index is checked": func(w *world) {
 		w.Text = fmt.Sprintf("sources: [{from: '%s', table: t, topic: t, key: n}]", w.server.Address(w.session.Database))

@@ -34,10 +34,10 @@ var (
 func Parse(text string) (a Address, _ error) {
 	u, err := url.Parse(text)
 	switch {
+	case !strings.HasPrefix(strings.ToLower(text), "mysql://") && !strings.HasPrefix(strings.ToLower(text), "mariadb://"):
+		return a, errors.New("it must begin with mysql:// or mariadb://, as in mysql://USER@HOST:PORT/DATABASE")
 	case err != nil, u.Fragment != "", u.Opaque != "", strings.Contains(u.Path, "@"):
 		return a, errors.New("want mysql://USER@HOST:PORT/DATABASE; write characters such as / # ? % in a password as %2F %23 %3F %25, or put the password into MYSQL_PWD")
-	case u.Scheme != "mysql" && u.Scheme != "mariadb":
-		return a, errors.New("it must begin with mysql:// or mariadb://")
 	}
 	a = Address{user: u.User.Username(), host: u.Hostname(), port: u.Port(), Database: strings.Trim(u.Path, "/"), parameters: make(map[string]string)}
 	a.password, _ = u.User.Password()

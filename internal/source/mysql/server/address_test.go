@@ -39,6 +39,8 @@ func TestABadAddressIsRefusedWithoutItsPassword(t *testing.T) {
 		"mysql+pymysql://lake:secret@db/shop":         "must begin with",
 		"mysql://lake:secret@db/shop?useSSL=true":     "want one of ssl-mode",
 		"mysql://lake:secret@db/shop?ssl-mode=always": "VERIFY_IDENTITY",
+		"lake:secret@tcp(db:3306)/shop":               "must begin with",
+		"jdbc:mysql://db/shop":                        "must begin with",
 		"mysql://lake:secret@a,b/shop":                "several hosts",
 		"mysql://lake:secret@db/shop/orders":          "option table",
 	} {

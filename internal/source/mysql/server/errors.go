@@ -30,6 +30,7 @@ var (
 
 // The codes that go-mysql lacks.
 const (
+	errNoPlugin           = 1524
 	errAccountLocked      = 3118
 	errInsecureTransport  = 3159
 	errMariaAccountLocked = 4151
@@ -69,6 +70,9 @@ func classify(ctx context.Context, err error) error {
 	answer, isAnswer := errors.AsType[*mysql.MyError](err)
 	if !isAnswer {
 		return fmt.Errorf("%w: %v", failure.ErrUnreachable, err)
+	}
+	if answer.Code == errNoPlugin { // MySQL gives an unknown user a plugin at random
+		return fmt.Errorf("%w: the user does not exist, or its way to log in is disabled: %w", failure.ErrDenied, answer)
 	}
 	for _, c := range classes {
 		if slices.Contains(c.codes, answer.Code) {
