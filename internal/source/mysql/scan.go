@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/server"
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/values"
@@ -238,47 +240,48 @@ func (c *scan) nextLimit(f *fetched) int {
 	return max(1, int(float64(f.rows)*min(byBytes, rangeTime.Seconds()/f.took.Seconds(), maxGrowth)))
 }
 
-// each calls use for the blocks of some rows, with the index of their range. Another goroutine reads the next range meanwhile.
-func (c *scan) each(ctx context.Context, all keyRange, use func(part int, rows []byte, count int) error) error {
-	type result struct {
-		*fetched
-		err error
-	}
-	next := make(chan result, 1)
-	start := func(r keyRange, limit int) {
-		go func() {
-			f, err := c.fetch(ctx, r, limit)
-			next <- result{f, err}
-		}()
-	}
+// fetchAll passes the ranges of some rows to take, until that reports false. take frees them.
+func (c *scan) fetchAll(ctx context.Context, rest keyRange, take func(*fetched) bool) error {
 	limit := 0
 	if c.index != nil {
 		const firstRows = 10_000
 		limit = min(firstRows, 1+chunksPerRange*c.chunkBytes/(int(c.table.RowBytes)+c.layout.nameBytes))
 	}
-	start(all, limit)
 	for {
-		r := <-next
-		if r.err != nil {
-			return r.err
+		f, err := c.fetch(ctx, rest, limit)
+		if err != nil || !take(f) || limit == 0 || f.rows < limit {
+			return err
 		}
-		c.close()
-		c.ranges, c.last = append(c.ranges, r.keyRange), r.fetched
-		isLast := limit == 0 || r.rows < limit
-		if !isLast {
-			limit = c.nextLimit(r.fetched)
-			start(keyRange{r.Through, all.Through}, limit)
-		}
-		err := r.each(len(c.ranges)-1, use)
-		if err != nil && !isLast { // ending its query would end the snapshot of the other tables
-			if unused := <-next; unused.err == nil {
-				unused.spool.Close()
+		rest.After, limit = f.Through, c.nextLimit(f)
+	}
+}
+
+// each calls use for the blocks of some rows, with the index of their range. Another goroutine reads the next range meanwhile.
+func (c *scan) each(ctx context.Context, all keyRange, use func(part int, rows []byte, count int) error) error {
+	next, unwanted := make(chan *fetched), make(chan struct{})
+	var fetching errgroup.Group
+	fetching.Go(func() error {
+		defer close(next)
+		return c.fetchAll(ctx, all, func(f *fetched) bool {
+			select {
+			case next <- f:
+				return true
+			case <-unwanted:
+				c.free(f)
+				return false
 			}
-		}
-		if err != nil || isLast {
+		})
+	})
+	for f := range next {
+		c.close()
+		c.ranges, c.last = append(c.ranges, f.keyRange), f
+		if err := f.each(len(c.ranges)-1, use); err != nil {
+			close(unwanted)
+			_ = fetching.Wait() // ending its query would end the snapshot of the other tables
 			return err
 		}
 	}
+	return fetching.Wait()
 }
 
 // again is each for one range that each has read. The rows are the same, in the same order.
