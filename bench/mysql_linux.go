@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
@@ -40,8 +42,8 @@ func mysqlOrders(after string, count int) string {
 		from (select %s + 1 + n as i from numbers where n < %d) ids`, after, count)
 }
 
-// runMySQLSync follows one table through its snapshot, its changes and a comparison. The ratio is that of the time of the first cycle
-// against the time of mysqldump.
+// runMySQLSync follows one table through its snapshot, its changes and a comparison. The ratio is that of the time of a first cycle
+// against the time of mysqldump: the median of five pairs, each with an empty store.
 func runMySQLSync(ctx context.Context, dir string, rows int) (_ report, err error) {
 	b := new(mysqlBench)
 	if b.stepBench, err = newStepBench(ctx, dir, 256<<20, b.serverTime); err != nil {
@@ -63,9 +65,15 @@ func runMySQLSync(ctx context.Context, dir string, rows int) (_ report, err erro
 	b.execute("set sql_log_bin = 1", "analyze table orders")
 	b.settle()
 
-	b.begin("snapshot")
-	b.client("mysqldump to /dev/null", "mysqldump", "--single-transaction", "--no-tablespaces", "--set-gtid-purged=OFF", "shop", "orders")
-	b.report.ratio = b.sync(rows)
+	var ratios []float64
+	for pair := range 5 {
+		b.err = cmp.Or(b.err, os.RemoveAll(filepath.Join(dir, "sync")))
+		b.begin(fmt.Sprint("snapshot ", pair+1))
+		b.client("mysqldump to /dev/null", "mysqldump", "--single-transaction", "--no-tablespaces", "--set-gtid-purged=OFF", "shop", "orders")
+		ratios = append(ratios, b.sync(rows))
+	}
+	slices.Sort(ratios)
+	b.report.ratio = ratios[len(ratios)/2]
 
 	b.execute("flush binary logs")
 	file := b.execute("show binary log status")["File"]
