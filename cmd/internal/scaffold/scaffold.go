@@ -142,7 +142,8 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 func withoutRefused(matches []*source.Match) (others []*source.Match, refused map[string]error) {
 	refused = make(map[string]error)
 	for _, match := range matches {
-		if table, isTable := match.Source.(database.Table); isTable && table.Refusal() != nil {
+		table, isTable := match.Source.(database.Table)
+		if isTable && errors.As(table.Refusal(), new(*source.UsageError)) && !names.IsPattern(match.Name) { // other errors pass, and exclude has no escapes
 			refused[match.Name] = table.Refusal()
 		} else {
 			others = append(others, match)

@@ -33,7 +33,7 @@ func (r *importer) copy(ctx context.Context) error {
 	c := &copier{importer: r, snapshot: r.feed.snapshot}
 	job := &r.cursor.Copy
 	if was := r.cursor.Definition; was != nil {
-		r.noteMigration(was, r.definition)
+		r.doubtMigration(was, r.definition)
 	}
 	if err := r.useDefinition(ctx, r.definition); err != nil {
 		return err

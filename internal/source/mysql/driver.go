@@ -9,7 +9,7 @@
 // So the keys that change in between, in the overlap, take their rows from the log, and all other keys from the snapshot.
 //
 //	feed.go         the source.Group: reads the log, and takes the snapshot
-//	router.go       divides the log among the tables; lane.go has the part of one, and statement.go what SQL can change
+//	router.go       divides the log among the tables; lane.go has the part of one, and statement.go, with tokens.go, what SQL can change
 //	cursor.go       what a topic stores; plan.go says what it needs, and guard.go when it must stop
 //	table.go        the source.Source; importer.go is one import, and changes.go adds its changes
 //	layout.go       keys and values; chunk.go makes messages and batches of many rows
@@ -42,7 +42,7 @@ import (
 // Driver is the source.Driver for addresses of MySQL and MariaDB.
 type Driver struct{}
 
-var anyScheme = lazy.Regexp(`^(?i:(jdbc:)?(mysql|mariadb)(\+\w+)?://|[^/]*@(tcp|unix)\()`) // also as other programs write it
+var anyScheme = lazy.Regexp(`^(?i:(jdbc:)?(mysql|mariadb)(\+\w+)?://|[^/:]*(:([^/]|/[^/])*)?@(tcp6?|unix)\(|[^/:]*:([^/]|/[^/])*@\()`) // also as other programs write it
 
 // Accepts is that of source.Driver.
 func (Driver) Accepts(o *source.Options) bool { return anyScheme().MatchString(o.From) }

@@ -89,7 +89,7 @@ func (f *feed) list(ctx context.Context, pattern string) (map[string]*catalog.Ta
 	all := make(map[string]*catalog.Table)
 	for _, name := range databases {
 		if f.listed[name] == nil {
-			f.listed[name], err = catalog.Read(ctx, f.conn, name)
+			f.listed[name], err = catalog.List(ctx, f.conn, name)
 		}
 		if err != nil {
 			return nil, err

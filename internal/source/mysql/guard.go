@@ -31,31 +31,68 @@ func (t *table) checkDrop(c *cursor, drop, remembered []string) error {
 }
 
 // mayBeNewNameOf returns a stored column that may have the values of a dropped one, or "". Columns have nothing but their names and their
-// order, so that is a new column, or the one in its place, once the dropped column is gone or DDL has named it.
+// order. So it follows the renames in the log, and where that may lack some, it suspects the new columns in the place of the dropped one.
 func (t *table) mayBeNewNameOf(dropped string, were []catalog.Column, drop []string) string {
-	are := t.definition.Columns
-	was, is := catalog.Find(were, dropped), catalog.Find(are, dropped)
-	if was < 0 || (is >= 0 && !t.named[were[was].Name] && t.lost == "") {
+	are, was := t.definition.Columns, catalog.Find(were, dropped)
+	if was < 0 {
 		return ""
+	}
+	for _, name := range t.laterNames(dropped) {
+		if at := catalog.Find(are, name); at >= 0 && !hasName(drop, name) {
+			return are[at].Name
+		}
 	}
 	isNew := func(c catalog.Column) bool { return catalog.Find(were, c.Name) < 0 }
 	if slices.ContainsFunc(are, func(c catalog.Column) bool { return isNew(c) && hasName(drop, c.Name) }) {
 		return "" // the user has named it
 	}
-	if at := slices.IndexFunc(are, isNew); at >= 0 {
-		if was < len(are) && isNew(are[was]) {
-			at = was
-		}
-		return are[at].Name
+	suspects := between(are, were[:was], were[was+1:])
+	if was < len(are) && catalog.Find(suspects, dropped) < 0 { // it has moved, perhaps only by giving its name to another column
+		suspects = append(slices.Clip(suspects), are[was])
 	}
-	if was >= len(are) || hasName(drop, are[was].Name) {
+	switch {
+	case catalog.Find(are, dropped) < 0: // its values may also have been copied
+		suspects = slices.DeleteFunc(slices.Concat(suspects, are), func(c catalog.Column) bool { return !isNew(c) })
+	case t.lost == "" && !t.mayBeReplaced:
 		return ""
 	}
-	other := were[catalog.Find(were, are[was].Name)]
-	if t.named[other.Name] || (t.lost != "" && is >= 0) { // it may have taken the name of a column that was dropped or renamed too
-		return are[was].Name
+	for _, c := range suspects {
+		if !hasName(drop, c.Name) {
+			return c.Name
+		}
 	}
 	return ""
+}
+
+// laterNames returns all that a column may have had since the cursor. A statement may have been about another table, so it keeps each.
+func (l *lane) laterNames(column string) []string {
+	names := []string{column}
+	for _, statement := range l.renames {
+		earlier := names
+		for _, r := range statement {
+			if hasName(earlier, r.from) {
+				names = append(names, r.to)
+			}
+		}
+	}
+	return names
+}
+
+// between returns the columns after all of some, and before all of some others. If the order has changed, it returns all.
+func between(columns, before, after []catalog.Column) []catalog.Column {
+	from, to := 0, len(columns)
+	for i, c := range columns {
+		if catalog.Find(before, c.Name) >= 0 {
+			from = i + 1
+		}
+		if catalog.Find(after, c.Name) >= 0 {
+			to = min(to, i)
+		}
+	}
+	if from > to {
+		return columns
+	}
+	return columns[from:to]
 }
 
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.

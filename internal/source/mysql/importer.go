@@ -262,8 +262,8 @@ func (r *importer) doubtResync(of *cursor) {
 	}
 }
 
-// noteMigration raises the doubts about a table that gets another definition.
-func (r *importer) noteMigration(was, now *catalog.Definition) {
+// doubtMigration raises the doubts about a table that gets another definition.
+func (r *importer) doubtMigration(was, now *catalog.Definition) {
 	var lost []string
 	for _, c := range was.Columns {
 		isKept := slices.ContainsFunc(now.Columns, func(other catalog.Column) bool { return other.Name == c.Name })

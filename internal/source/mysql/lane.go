@@ -60,10 +60,11 @@ type lane struct {
 	endedAt  gtid.ID             // the first one that has ended the definition. changes has nothing from there on
 	hasSkips bool                // the table has had changes since
 	hasMasks bool                // it has had changes after a cascade that can hide what that did
-	named    map[string]bool     // the columns in DDL that may rename one
 	newNames map[string]bool     // the tables that a RENAME has named since one has named this table; nil if none has
 
-	hasHiddenUpdates bool // a cascade may have updated rows
+	renames          [][]rename // of columns, for each statement
+	mayBeReplaced    bool       // by another table, whose migration the lane has not seen
+	hasHiddenUpdates bool       // a cascade may have updated rows
 
 	// For the snapshot. overlap is nil if the table is not read in it.
 	overlap    *changeLog

@@ -87,6 +87,10 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 		return p, err
 	}
 	p.next = *c
+	if c.Name != t.name { // only a resync replaces the rows of another table
+		p.isAhead = true
+		return p, nil
+	}
 	job := &p.next.Copy
 	if job.isActive && job.through == nil && !job.IsScanned && hasRows { // an erasure has removed the bound, or only changes have come so far
 		job.restart()

@@ -132,7 +132,7 @@ func (r *router) Statement(database string, text []byte) error {
 		}
 		if s.mayRedefine(t.name) {
 			r.makeStale(t, byDDL)
-			t.noteColumnsIn(&s)
+			t.noteMigration(&s)
 		}
 		if t.isFormer && s.kind == definesTables && s.has("rename") && (t.newNames != nil || s.names(t.name)) {
 			r.noteNewNames(t, &s)
@@ -158,15 +158,14 @@ func (r *router) noteNewNames(t *table, s *statement) {
 	}
 }
 
-func (l *lane) noteColumnsIn(s *statement) {
-	if l.from == nil || !(s.has("rename") || s.has("change")) {
+// noteMigration takes a statement that may have redefined the table.
+func (l *lane) noteMigration(s *statement) {
+	if l.from == nil || s.kind == otherStatement {
 		return
 	}
-	if l.named == nil {
-		l.named = make(map[string]bool)
-	}
-	for _, c := range l.from.Definition.Columns {
-		l.named[c.Name] = l.named[c.Name] || s.has(c.Name)
+	for _, reading := range s.readings() {
+		l.renames = append(l.renames, reading.renames())
+		l.mayBeReplaced = l.mayBeReplaced || reading.mayReplaceTable()
 	}
 }
 
@@ -237,7 +236,7 @@ func (r *router) mayCascade(e *server.RowsEvent, parent catalog.Parent) bool {
 		return true
 	case len(parent.OnUpdate) == 0:
 		return false
-	case len(e.Types) != parent.Width: // a hidden column may have moved the others
+	case len(e.Types) != parent.Width && !r.conn.IsMariaDB: // a hidden primary key has moved the other columns
 		return true
 	}
 	if !r.image.Is(e.Types, e.Meta) {

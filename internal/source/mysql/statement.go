@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -32,11 +33,6 @@ var (
 	// A comment with an exclamation mark is executed, so only its opening is left out. So are the settings that MariaDB takes for one statement.
 	leadingComments = lazy.Regexp(`^(?s:\s+|/\*m?!\d*|/\*.*?\*/|(?:#|-- )[^\n]*|set\s+statement\s.*?\sfor\s)*`)
 
-	// A table that is created from a query. If the log has that query, it lacks the rows that its functions have written.
-	newTable   = lazy.Regexp(`^create\s+(or\s+replace\s+)?(temporary\s+)?table\b`)
-	query      = lazy.Regexp(`\bselect\b|\bvalues\s*\(`)
-	quotedText = lazy.Regexp(`(?s)'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `|/\*[^!m].*?\*/|(?:#|-- )[^\n]*`)
-
 	statementKinds = []struct {
 		kind    statementKind
 		pattern func() *regexp.Regexp
@@ -61,7 +57,7 @@ func parseStatement(database string, text []byte) statement {
 	}
 	s := statement{database: strings.ToLower(database), text: strings.ToLower(string(text))}
 	words := s.text[len(leadingComments().FindString(s.text)):]
-	if newTable().MatchString(words) && query().MatchString(quotedText().ReplaceAllString(words, " ")) {
+	if strings.HasPrefix(words, "create") && slices.ContainsFunc(s.readings(), tokens.createsFromQuery) {
 		return s
 	}
 	for _, k := range statementKinds {

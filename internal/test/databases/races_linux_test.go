@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -79,6 +81,22 @@ var races = map[string]func(*world){
 			return true
 		})
 		w.syncs("t")
+	},
+	"a table that is being swapped is not gone": func(w *world) {
+		w.sql("create table u like t")
+		writer, swapped := w.another(), make(chan error, 1)
+		go func() {
+			_, err := writer.session.Query(strings.Repeat("rename table t to x, u to t, x to u; do sleep(0.003); ", 200) + "do 0")
+			swapped <- err
+		}()
+		for len(swapped) == 0 {
+			var shared source.Shared
+			o := w.sourceOptions("t")
+			_, err := drivers.For(&o).Discover(w.Context(), o, &shared)
+			shared.Close()
+			w.Must(err)
+		}
+		w.Must(<-swapped)
 	},
 	"a snapshot misses no transaction that is logged but not yet visible": func(w *world) {
 		w.syncs("t")

@@ -99,6 +99,10 @@ var events = map[string]event{
 	"a column after an index on an expression": {
 		before: "create index e on t ((n + 1)); alter table t add c int", sql: "update t set c = 7", only: "mysql",
 	},
+	"a parent with a hash index": {
+		before: cascading + "alter table p add b text unique, comment 'WITH SYSTEM VERSIONING'; alter table t add foreign key (n) references p (id) on update cascade",
+		sql:    "update p set n = 5", only: "mariadb",
+	},
 	"a column after a hash index": {before: "alter table t add b text unique; alter table t add c int", sql: "update t set c = 7", only: "mariadb"},
 
 	"XA ROLLBACK":          {sql: "xa start 'x'; update t set n = 7; xa end 'x'; xa prepare 'x'; xa rollback 'x'", cost: hasGap},
@@ -317,6 +321,19 @@ var situations = map[string]func(*world){
 		w.hurried("t", nil)
 		err := drivers.Ingest(w.Context(), "t", w.sourceOptions("u"), source.Env{Store: w.Store})
 		w.Equal(fmt.Sprint("the error ", err, " names the table, and the rows"), []any{strings.Contains(fmt.Sprint(err), "the topic follows"), len(w.inTopic("t"))}, []any{true, 3})
+		w.Text = fmt.Sprintf("sources: [{from: '%s', table: u, topic: t}]", w.server.Address(w.session.Database))
+		w.sql("insert into u select * from t", "update u set n = 7 where id = 1")
+		w.Equal("the rows that a resync changes", w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Resync.Changed, 1)
+		w.same("the topic", w.inTopic("t"), w.rows("u"))
+	},
+	"the first transaction of another server continues the log": func(w *world) {
+		w.syncs("t")
+		if w.isMariaDB() {
+			w.sql("set server_id = 8")
+		}
+		w.sql("update t set n = 7")
+		w.syncs("t")
+		w.Equal("the repair of an idle cycle", w.syncs("t").Repair, "")
 	},
 	"a key without an index is checked": func(w *world) {
 		w.Text = fmt.Sprintf("sources: [{from: '%s', table: t, topic: t, key: n}]", w.server.Address(w.session.Database))

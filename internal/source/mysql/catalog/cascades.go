@@ -134,7 +134,7 @@ func (f *Families) read(ctx context.Context, table Name) error {
 			f.columns[table] = append(f.columns[table], Column{Name: unquoted(name[1])[0]})
 		}
 	}
-	f.isVersioned[table] = strings.Contains(row[1], " WITH SYSTEM VERSIONING")
+	f.isVersioned[table] = versioning().MatchString(row[1])
 	f.keys[table] = parseForeignKeys(table.Database, row[1])
 	return nil
 }
@@ -153,6 +153,7 @@ const (
 // The server prints each column and each constraint on a line of its own, and escapes the line breaks of comments.
 var (
 	anyName        = lazy.Regexp(quotedName)
+	versioning     = lazy.Regexp(`(?m)^\).* WITH SYSTEM VERSIONING$`)
 	columnLine     = lazy.Regexp(`^  (` + quotedName + `) `)
 	constraintLine = lazy.Regexp(`(?m)^  CONSTRAINT ` + quotedName + ` FOREIGN KEY ` + nameList + ` REFERENCES (` + quotedName + `(?:\.` + quotedName + `)?) ` +
 		nameList + `(?: ON DELETE ` + action + `)?(?: ON UPDATE ` + action + `)?`)

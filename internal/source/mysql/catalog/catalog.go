@@ -78,6 +78,23 @@ func Databases(ctx context.Context, conn *server.Conn) (names []string, _ error)
 	return names, err
 }
 
+// List is Read for all tables, and misses none that a RENAME replaces meanwhile. MariaDB lists their files without a lock, and only then
+// waits for the statement, so a second look has such a table.
+func List(ctx context.Context, conn *server.Conn, database string) (map[string]*Table, error) {
+	const maxTries = 10 // tables may also be created all the time
+	for try := 1; ; try++ {
+		tables, err := Read(ctx, conn, database)
+		if err != nil || !conn.IsMariaDB || try == maxTries {
+			return tables, err
+		}
+		names, err := conn.Rows(ctx, "select table_name from information_schema.tables where table_schema = "+server.Literal(database))
+		isMissed := func(row []string) bool { return tables[row[0]] == nil }
+		if err != nil || (len(names) == len(tables) && !slices.ContainsFunc(names, isMissed)) {
+			return tables, err
+		}
+	}
+}
+
 // Read returns the tables of a database by their names. With names, it returns at least those of them that exist. A statement that runs
 // meanwhile can leave a table incomplete, so the caller must look for such statements in the log.
 func Read(ctx context.Context, conn *server.Conn, database string, names ...string) (map[string]*Table, error) {

@@ -208,7 +208,8 @@ func (r *logReader) read(event []byte) error {
 	if r.isAtEnd {
 		return nil
 	}
-	if txn := r.begun; txn != nil {
+	isArtificial := h.Flags&replication.LOG_EVENT_ARTIFICIAL_F != 0 // the server adds such events to the stream, without a time
+	if txn := r.begun; txn != nil && !isArtificial {
 		txn.Stamp, r.begun = int64(h.Timestamp)*1e6, nil
 		if err := r.handler.Begin(*txn); err != nil {
 			return err

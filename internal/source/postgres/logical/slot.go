@@ -323,7 +323,8 @@ func DropSlot(ctx context.Context, store objstore.Store, t tables.Target, topic 
 	if err != nil {
 		return err
 	}
-	p, err := tables.LoadProgress(ctx, store, identity.System, t.Slot, tables.SlotReader{t.Address.String(), setup.Started, slot, map[string]bool{topic: true}})
+	reader := tables.SlotReader{Address: t.Address.String(), Started: setup.Started, Slot: slot, Topics: map[string]bool{topic: true}}
+	p, err := tables.LoadProgress(ctx, store, identity.System, t.Slot, reader)
 	if err != nil {
 		return err
 	}

@@ -36,11 +36,11 @@ func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 			continue
 		}
 		if need, isNoted := earlier[s.Topic]; isNoted && (need.Turn == 0 || need.Turn == s.Turn()) {
-			p.AddProofNeed(s.Topic, tables.ProofNeed{s.Turn(), need.From})
+			p.AddProofNeed(s.Topic, tables.ProofNeed{Turn: s.Turn(), From: need.From})
 		}
 		isBeyondSlot := s.Cursor.Started != "" && confirmed != 0 && max(s.Cursor.Position, snapshotOf(s.Cursor)) > confirmed
 		if isNew(s.Position()) || isBeyondSlot {
-			p.AddProofNeed(s.Topic, tables.ProofNeed{s.Turn(), confirmed})
+			p.AddProofNeed(s.Topic, tables.ProofNeed{Turn: s.Turn(), From: confirmed})
 		}
 		need, isNoted := p.Unproven[s.Topic]
 		endsWithSnapshot := confirmed != 0 && snapshotOf(s.Cursor) > max(confirmed, provableThrough(s.Cursor))

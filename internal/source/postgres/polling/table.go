@@ -60,7 +60,7 @@ func (t *selectedTable) count(ctx context.Context, scans *snapshot.ServerScans, 
 			return nil, err
 		}
 		counted.parts[part.ID] = n
-		counted.total = snapshot.RowCount{counted.total.All + n.All, counted.total.Candidates + n.Candidates, counted.total.New + n.New}
+		counted.total = snapshot.RowCount{All: counted.total.All + n.All, Candidates: counted.total.Candidates + n.Candidates, New: counted.total.New + n.New}
 	}
 	t.counted = counted
 	return counted, nil
