@@ -128,7 +128,7 @@ func (m *markers) read(ctx context.Context) (map[uint64][]marker, error) {
 
 // readPartition returns the segments in a partition's folder, and reads its metadata.
 func readPartition(ctx context.Context, in files.Found) (parts []*files.File, log ingest.Log, err error) {
-	parts = slices.DeleteFunc(in.Files, func(f *files.File) bool { return !firstOffset(f).Valid || f.Depth > 0 })
+	parts = slices.DeleteFunc(slices.Clone(in.Files), func(f *files.File) bool { return !firstOffset(f).Valid || f.Depth > 0 })
 	if len(parts) == 0 {
 		return nil, log, source.Usagef("%s has no segments of Kafka, whose names are like 00000000000000000000.log", in.Folder)
 	}
