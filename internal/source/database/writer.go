@@ -15,6 +15,7 @@ package database
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -322,3 +323,12 @@ func (w *Writer) Bytes() int64 { return w.bytes }
 
 // KeySpelling is that of ingest.Live.
 func (w *Writer) KeySpelling() string { return "" }
+
+// BadRow returns the error for a row with a key, and the words that follow it if the remedy is to change that row in the database.
+func BadRow(key []byte, cause error) (correct string, _ error) {
+	correct = "; correct the row"
+	if errors.As(cause, new(limits.NeedsMemory)) {
+		correct = ". Without more memory, delete or shrink the row"
+	}
+	return correct, fmt.Errorf("in the row with the key %.100q, %w", key, cause)
+}

@@ -54,7 +54,8 @@ func (t *table) Divide(ctx context.Context, to *source.Import, tasks int) (d sou
 	if d.MaxTasks, err = t.feed.maxTasks(ctx); err != nil {
 		return d, err
 	}
-	if d.Splits, d.Rows, err = s.divide(ctx, min(tasks, d.MaxTasks)); err == database.ErrPaused {
+	d.Splits, d.Rows, err = s.divide(ctx, min(tasks, d.MaxTasks))
+	if err == database.ErrPaused {
 		return d, fmt.Errorf("%w: %s was altered while it was divided", manifest.ErrConflict, t.name)
 	} else if err != nil {
 		return d, err

@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -18,7 +17,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -80,7 +78,8 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	if d := r.Start.DatabaseCursor; d != nil {
 		r.turn = d.Turn
 	}
-	if r.origin, _ = cursorOf(r.Start); r.origin == nil { // the plan has read it
+	r.origin, _ = cursorOf(r.Start) // the plan has read it
+	if r.origin == nil {
 		r.origin, _ = cursorOf(r.To.Env.ResyncOf) // a resync also replaces one that is damaged
 	}
 	return nil
@@ -328,11 +327,7 @@ func (r *importer) Committed(context.Context) { r.turn++ }
 
 // withRemedy adds the key of a bad row to its error, and what to do in the database. The hints of the programs name rejects.
 func (r *importer) withRemedy(key []byte, cause error) error {
-	correct := "; correct the row"
-	if errors.As(cause, new(limits.NeedsMemory)) {
-		correct = ". Without more memory, delete or shrink the row"
-	}
-	err := fmt.Errorf("in the row with the key %.100q, %w", key, cause)
+	correct, err := database.BadRow(key, cause)
 	switch version := r.Run.Version(); {
 	case r.isFormer:
 		return fmt.Errorf("%w; add the topic to exclude, or set such rows aside with rejects", err)

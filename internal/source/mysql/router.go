@@ -138,7 +138,7 @@ func (r *router) Statement(database string, text []byte) error {
 			r.noteNewNames(t, &s)
 		}
 		for _, parent := range t.parents() {
-			if s.mayRedefine(parent.Name) || (parent.IsMissing && s.names(parent.Name)) {
+			if s.mayRedefine(parent.Name) || (parent.IsMissing() && s.names(parent.Name)) {
 				r.makeStale(t, byParentDDL)
 			}
 		}

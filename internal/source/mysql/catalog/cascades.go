@@ -22,9 +22,10 @@ type Parent struct {
 
 	SetsNull    bool `json:"sets_null,omitzero"` // a delete may update rows of the other table
 	IsVersioned bool `json:"versioned,omitzero"` // so the log has its deletes as updates
-
-	IsMissing bool `json:"missing,omitzero"` // it does not exist, so its columns and its own parents are yet to come
 }
+
+// IsMissing reports whether the parent does not exist, so that its columns and its own parents are yet to come.
+func (p Parent) IsMissing() bool { return p.Width == 0 }
 
 // foreignKey is one of a child table.
 type foreignKey struct {
@@ -67,8 +68,7 @@ func (f *Families) ParentsOf(ctx context.Context, child *Table) (parents []Paren
 			}
 			at := slices.IndexFunc(parents, func(p Parent) bool { return p.Name == key.parent })
 			if at < 0 {
-				width := len(f.columns[key.parent])
-				at, parents = len(parents), append(parents, Parent{Name: key.parent, Width: width, IsVersioned: f.isVersioned[key.parent], IsMissing: width == 0})
+				at, parents = len(parents), append(parents, Parent{Name: key.parent, Width: len(f.columns[key.parent]), IsVersioned: f.isVersioned[key.parent]})
 			}
 			setsNull = setsNull || (byDelete && key.onDelete != "CASCADE")
 			if !parents[at].add(byDelete, byUpdate, f.columns[key.parent]) {

@@ -2,7 +2,6 @@ package tables
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,7 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/snapshot"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
-	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -173,12 +171,8 @@ func (r *Importer) Committed(context.Context) { r.turn++ }
 
 // withRemedy adds the key of a bad row to its error, and what to do in the database. The hints of the programs name rejects.
 func (r *Importer) withRemedy(key []byte, cause error) error {
-	correct := "; correct the row"
-	if errors.As(cause, new(limits.NeedsMemory)) {
-		correct = ". Without more memory, delete or shrink the row"
-	}
+	correct, err := database.BadRow(key, cause)
 	t := r.source
-	err := fmt.Errorf("in the row with the key %.100q, %w", key, cause)
 	switch {
 	case t.Departure.IsGone():
 		return fmt.Errorf("%w; add the topic to exclude, or set such rows aside with rejects", err)
