@@ -1,13 +1,11 @@
 package peers
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -131,23 +129,7 @@ func (s *MySQL) Start(options ...string) error {
 	}, options))
 	server := exec.Command(command[0], command[1:]...)
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	log, err := server.StderrPipe()
-	if err == nil {
-		err = server.Start()
-	}
-	if err != nil {
-		return err
-	}
-	s.server = server
-	var printed []string
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		printed = append(printed, lines.Text())
-		if strings.Contains(lines.Text(), "ready for connections") {
-			go func() { _, _ = io.Copy(io.Discard, log) }() // or the server would wait
-			return nil
-		}
-	}
-	return fmt.Errorf("the server has ended:\n%s", strings.Join(printed, "\n"))
+	return launchServer("MySQL", server, "ready for connections", &s.server)
 }
 
 // PID returns the process id of the running server.

@@ -104,8 +104,12 @@ func (db *Database) start(settings []string) error {
 	return db.launch(server, "ready to accept")
 }
 
-// launch starts the server, and returns when it has printed some words.
 func (db *Database) launch(server *exec.Cmd, ready string) error {
+	return launchServer("Postgres", server, ready, &db.server)
+}
+
+// launchServer starts a server, and returns when it has printed some words. It sets *started once there is a process to wait for.
+func launchServer(name string, server *exec.Cmd, ready string, started **exec.Cmd) error {
 	log, err := server.StderrPipe()
 	if err == nil {
 		err = server.Start()
@@ -113,7 +117,7 @@ func (db *Database) launch(server *exec.Cmd, ready string) error {
 	if err != nil {
 		return err
 	}
-	db.server = server
+	*started = server
 	var printed []string
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<30)
@@ -127,7 +131,7 @@ func (db *Database) launch(server *exec.Cmd, ready string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the server of Postgres has ended:\n%s", strings.Join(printed, "\n"))
+	return fmt.Errorf("the server of %s has ended:\n%s", name, strings.Join(printed, "\n"))
 }
 
 // PID returns the process id of the running server. Each connection is a child of that process.
