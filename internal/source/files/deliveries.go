@@ -31,6 +31,13 @@ type knownPath struct {
 	delivery *delivery
 }
 
+// noted returns the stored state of the path with the note that it has now.
+func (k *knownPath) noted(set setName) manifest.Source {
+	state := k.state
+	state.Name, state.Origin = set.state(k.id), k.note.String()
+	return state
+}
+
 // takeFullInventory reads all cursors, states and aliases of a set, and matches them with a listing.
 func takeFullInventory(set setName, stored storedSources, folder inputFolder, listing []*File) (*fullInventory, error) {
 	full := &fullInventory{listed: make(map[*File]*knownPath), byKey: make(map[string]*knownPath)}
@@ -86,6 +93,11 @@ func (full *fullInventory) namesIn(folder inputFolder) (names []*File) {
 		}
 	}
 	return names
+}
+
+// hasChanges reports whether the topic has rows of a change file of DMS.
+func (full *fullInventory) hasChanges() bool {
+	return slices.ContainsFunc(full.deliveries, func(d *delivery) bool { return d.matters() && d.first.isChangeFile() })
 }
 
 // isListed reports whether the listing has the file under one of its paths.

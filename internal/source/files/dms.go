@@ -1,6 +1,9 @@
 package files
 
 import (
+	"fmt"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -43,9 +46,21 @@ func (f *File) loadSeries() string {
 	return f.home() + name[1] + name[2]
 }
 
-// isLaterPart reports whether a file continues a full load, and is not in an archive.
-func (f *File) isLaterPart() bool {
-	return f.isFullLoad() && !f.isFirstPart() && !routeOf(f).isArchived
+// layout returns what all parts of a full load have in common: the kind of their names, and their format.
+func (f *File) layout() string {
+	name := fullLoadName().FindStringSubmatch(f.Base())
+	_, endings, _ := strings.Cut(f.Base(), ".")
+	return fmt.Sprint(name[1] != "", name[2] != "", len(name[3]), endings)
+}
+
+// hasOtherLayout reports whether the path of a part shows that it is of another full load than a first part. Folders side by side
+// show nothing, since they may be those of shards.
+func hasOtherLayout(part, first *File) bool {
+	a, b := part.home(), first.home()
+	if a == b {
+		return part.layout() != first.layout()
+	}
+	return part.isFirstPart() && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 }
 
 // isOfDMS reports whether a file has the name of a full load or of a change file of AWS DMS.
@@ -100,6 +115,35 @@ func findTablesOfDMS(files []*File) tablesOfDMS {
 func (t tablesOfDMS) areSeveral() bool {
 	isDeep := func(f *File) bool { return strings.Count(f.home()[len(routeOf(f).root):], "/") > 1 }
 	return !t.isOne || (len(t.owners) == 0 && len(t.loads) > 1 && slices.ContainsFunc(t.allLoads, isDeep))
+}
+
+// byTableOfDMS groups files of DMS by their tables. A table has a folder with change files, and the loads in and below it. The loads
+// that have no change files are one more group.
+func byTableOfDMS(files []*File) [][]*File {
+	owners := findTablesOfDMS(files).owners
+	tables := make(map[string][]*File)
+	for _, f := range files {
+		folder, isChangeFile := owners[f]
+		if folder == "/" { // the parts are in the folders of partitions, if there are any
+			folder, _ = cutDateFolder(f)
+		}
+		if isChangeFile {
+			tables[folder] = append(tables[folder], f)
+		}
+	}
+	for _, f := range files {
+		if !f.isFullLoad() {
+			continue
+		}
+		table := ""
+		for folder := range foldersOf(f.home()) {
+			if tables[folder] != nil {
+				table = folder
+			}
+		}
+		tables[table] = append(tables[table], f)
+	}
+	return slices.Collect(maps.Values(tables))
 }
 
 // inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other
@@ -162,25 +206,33 @@ var dateFolders = []struct {
 
 func nextDay(t time.Time) time.Time { return t.AddDate(0, 0, 1) }
 
-// commitKey orders change files by the time of their commits. That is the time in the name, but no later than the end of
-// the date folder: DMS may write the last file of one day after the first file of the next. Without delimiters, the digits
-// of a folder can fit several layouts. The date nearest to the name counts.
-func commitKey(f *File) string {
+// cutDateFolder returns the home of a change file without its folders for a date, and the end of the period that those have, or zero.
+// Without delimiters, the digits of a folder can fit several layouts. The date nearest to the name counts.
+func cutDateFolder(f *File) (folder string, end time.Time) {
 	written := f.writtenAt()
-	var end time.Time
-	date := ""
-	for _, folder := range slices.Backward(strings.Split(strings.TrimSuffix(f.home(), "/"), "/")) {
-		if strings.Trim(folder, "0123456789-_") != "" || len(date) >= len(dateFolders[0].layout) {
+	folder = f.home()
+	for rest, date := folder, ""; rest != "" && len(date) < len(dateFolders[0].layout); {
+		var name string
+		rest, name = path.Split(strings.TrimSuffix(rest, "/"))
+		if strings.Trim(name, "0123456789-_") != "" {
 			break
 		}
-		date = strings.Join(digits().FindAllString(folder, -1), "") + date
+		date = strings.Join(digits().FindAllString(name, -1), "") + date
 		for _, d := range dateFolders {
 			begin, err := time.Parse(d.layout, date)
 			if err == nil && d.end(begin).Sub(written).Abs() < end.Sub(written).Abs() {
-				end = d.end(begin)
+				folder, end = rest, d.end(begin)
 			}
 		}
 	}
+	return folder, end
+}
+
+// commitKey orders change files by the time of their commits. That is the time in the name, but no later than the end of
+// the date folder: DMS may write the last file of one day after the first file of the next.
+func commitKey(f *File) string {
+	written := f.writtenAt()
+	_, end := cutDateFolder(f)
 	committed := written
 	if !end.IsZero() && !end.After(written) {
 		committed = end.Add(-time.Second)

@@ -117,7 +117,7 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	}
 	gaps.Overwritten = g.overwritten(gaps.ReadThrough)
 	if r := g.reload; r != nil && len(r.older) > 0 {
-		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
+		gaps.Lost, gaps.HasHoles = mixedLoads(r.firstOlder()), true
 		return gaps, nil
 	} else if r != nil && r.isNew && r.doubt.Kind == "" {
 		for _, s := range r.parts {

@@ -125,30 +125,11 @@ func (c *orderChecker) findUnordered(unread []*step, all []step, applied *reload
 	}
 
 	var parts []*File
-	switch {
-	case applied != nil:
+	if applied != nil {
 		parts = filesOf(applied.parts)
-	case slices.ContainsFunc(files, (*File).isLaterPart): // an earlier import can have read the first one
-		for i := range all {
-			if s := &all[i]; s.wasRead && s.file.isFirstPart() {
-				parts = append(parts, s.file)
-			}
-		}
 	}
-	leftOvers := leftOversOfDMS(files, parts)
-	hasOtherCase := slices.ContainsFunc(leftOvers, func(left strayFile) bool { return !left.isOlder || !left.file.isFullLoad() })
-	for i, left := range leftOvers {
-		s := stepOf[left.file]
-		if s == nil {
-			continue // a part of the reload
-		}
-		s.IsLeftOver = left.isOlder
-		if i == 0 {
-			s.orderDoubt = manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: left.reason}
-			if !hasOtherCase {
-				s.orderDoubt.OldPartsIn = onlyOldParts
-			}
-		}
+	if first, second := findTwoLoads(slices.Concat(parts, files)); stepOf[second] != nil {
+		stepOf[second].orderDoubt = twoLoadsDoubt(first, second)
 	}
 
 	found, err := c.findMisordered(readSince(files, all), files)

@@ -62,6 +62,13 @@ func (h heading) gains(later heading) bool {
 	return slices.ContainsFunc(later.columns, func(name string) bool { return !hasColumn(h.columns, name) })
 }
 
+// with returns the heading with the columns of another one, too.
+func (h heading) with(other heading) heading {
+	gained := slices.DeleteFunc(slices.Clone(other.columns), func(name string) bool { return hasColumn(h.columns, name) })
+	h.columns = slices.Concat(h.columns, gained)
+	return h
+}
+
 func hasColumn(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return colname.Same(other, name) })
 }
@@ -94,8 +101,8 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			if doubt.Kind == "" {
 				t.headings.add(table, next.after(last))
 			}
-		case !table.tells(): // the first load gives the table the columns that its changes may lack
-			table = next
+		default: // the parts of a load give the table the columns that its changes may lack
+			table = table.with(next)
 		}
 		last, earlier = next, nil
 	}

@@ -137,6 +137,8 @@ func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) rel
 			return maybeMoved
 		}
 		return deliveredAgain
+	case was.isFullLoad() && at.isFullLoad() && was.Base() != at.Base():
+		return deliveredAgain // DMS has divided a new load in another way
 	case keepsName(was, at) && isFiledAway(was, at):
 		return moved // or copied, which in a bucket is the first half of a move
 	case !hasVanished:

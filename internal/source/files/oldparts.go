@@ -2,7 +2,6 @@ package files
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 )
 
@@ -10,40 +9,81 @@ import (
 // for good, so they count, and raise the doubt late_file. It ends in the commit that stores the state of the last one that was written
 // again, or with a load in a folder that has no old file.
 
-// olderParts returns those parts of a reload that may be left from an earlier load. first is the first one that was written again.
-func (l listedLoad) olderParts(parts []*step, first *File) (older []*File) {
-	wasSuspect := func(s *step) bool { k := l.full.listed[s.file]; return k != nil && k.IsLeftOver }
+// findUnwritten adds to r.older the parts that DMS has not written since the topic read them, and that may be from before the new load.
+// first is the first of those that it has written.
+func (l listedLoad) findUnwritten(r *reload, first *File) {
 	firsts := make(map[string]*step)
-	for _, s := range parts {
-		if s.file.isFirstPart() {
-			firsts[s.file.loadSeries()] = s
+	var beginning *File // the newest first part that the topic has not read as it is
+	for _, s := range r.parts {
+		if !s.file.isFirstPart() {
+			continue
+		}
+		firsts[s.file.loadSeries()] = s
+		if l.states[s] != partUntouched {
+			beginning = newer(beginning, s.file)
 		}
 	}
-	// The parts that have other rows now are those that an earlier cycle has found to be old.
-	continuesLoad := slices.ContainsFunc(parts, func(s *step) bool { return wasSuspect(s) && l.states[s] != partUntouched }) &&
-		!slices.ContainsFunc(parts, func(s *step) bool { return !wasSuspect(s) && l.states[s].hasOtherRows() })
+	first = cmp.Or(beginning, first)
+	// The parts that have other rows now are those that an earlier cycle has found to be old, and no changes have ended that load.
+	continuesLoad := !l.full.hasChanges() &&
+		slices.ContainsFunc(r.parts, func(s *step) bool { return l.wasLeftOver(s) && l.states[s] != partUntouched }) &&
+		!slices.ContainsFunc(r.parts, func(s *step) bool { return !l.wasLeftOver(s) && l.states[s].hasOtherRows() })
 
 	isBehindFirst := false
-	for _, s := range parts {
+	for _, s := range r.parts {
 		own := cmp.Or(firsts[s.file.loadSeries()], s)
-		age := own.file.modified.Sub(s.file.modified)
-		k := l.full.listed[s.file]
-		var isOlder bool
 		switch {
-		case l.states[s] != partUntouched: // a copy of a folder writes the parts in any order, so this one must be clearly older
-			isOlder = age > copyTime
-		case k != nil && k.hadNoRows(): // so it does no harm
-		case wasSuspect(s), age > 0 && l.states[own] != partUntouched:
-			isOlder = true
-		case !continuesLoad: // segments and partitions begin in any order, but DMS writes a later part after those before it
-			isOlder = s.file.modified.Before(first.modified) && (first.isFirstPart() || isBehindFirst)
-		}
-		if isOlder {
-			older = append(older, s.file)
+		case l.states[s] != partUntouched || l.isHarmless(s):
+		case own.file.modified.After(s.file.modified) && l.states[own] != partUntouched:
+			r.older[s.file] = leftOver{load: own.file}
+		case continuesLoad:
+		case s.file.modified.Before(first.modified) && (first.isFirstPart() || isBehindFirst):
+			// Segments and partitions begin in any order, but DMS writes a later part after those before it.
+			r.older[s.file] = leftOver{load: first}
 		}
 		isBehindFirst = isBehindFirst || s.file == first
 	}
-	return older
+}
+
+// wasLeftOver reports whether an earlier cycle has found a part to be old.
+func (l listedLoad) wasLeftOver(s *step) bool {
+	k := l.full.listed[s.file]
+	return k != nil && k.IsLeftOver
+}
+
+// isHarmless reports whether a part is known to have no rows.
+func (l listedLoad) isHarmless(s *step) bool {
+	k := l.full.listed[s.file]
+	return k != nil && k.hadNoRows() && l.states[s] == partUntouched
+}
+
+// doubtOldFiles completes r.older, and gives the reload a doubt if one of its files is left over.
+func (l listedLoad) doubtOldFiles(r *reload) {
+	for _, f := range r.changes {
+		if left, isLeftOver := l.leftOvers[f]; isLeftOver && r.doubt.Kind == "" {
+			r.doubt = left.doubt(f)
+		}
+	}
+	newest := slices.MaxFunc(filesOf(r.parts), compareTimes)
+	for _, s := range r.parts {
+		left, isLeftOver := l.leftOvers[s.file]
+		switch {
+		case l.isHarmless(s):
+		case isLeftOver:
+			r.older[s.file] = left
+		case l.wasLeftOver(s) && l.states[s] == partUntouched:
+			r.older[s.file] = leftOver{load: newest}
+		}
+	}
+	part := r.firstOlder()
+	if part == nil {
+		return
+	}
+	hasOtherCase := r.doubt.Kind != ""
+	r.doubt = r.older[part].doubt(part)
+	if hasOtherCase {
+		r.doubt.OldPartsIn = 0
+	}
 }
 
 // onlyOldParts marks a doubt that ends when DMS has written the old parts again; see manifest.Doubt.OldPartsIn.
@@ -71,13 +111,9 @@ func (l listedLoad) areOldPartsReplaced(r *reload) bool {
 	}
 	// A copy of the folder also writes an old part again, with the same rows. It shows by also writing the first part, or by coming after
 	// changes, which DMS sends only when the load is complete.
-	followsChanges := false
-	for _, d := range l.full.deliveries {
-		followsChanges = followsChanges || (d.matters() && d.first.isChangeFile())
-	}
 	hasFirstPartAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && l.states[s] == partRewritten })
 	isNewLoad := r != nil && r.isNew
-	mayBeCopy := !isNewLoad && (followsChanges || hasFirstPartAgain)
+	mayBeCopy := !isNewLoad && (l.full.hasChanges() || hasFirstPartAgain)
 	isByDMS := func(s *step) bool {
 		return l.states[s] != partUntouched && (l.states[s] != partRewritten || !mayBeCopy)
 	}
@@ -95,8 +131,4 @@ func (l listedLoad) areOldPartsReplaced(r *reload) bool {
 		}
 	}
 	return hasOldParts
-}
-
-func olderPart(f, first *File) string {
-	return fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it is none", f.Name, first.Name)
 }

@@ -171,7 +171,8 @@ type planner struct {
 	inv     *inventory
 	probe   probe
 
-	touched map[*File]bool // parts of the full load that only have another time
+	leftOvers map[*File]leftOver // the listed files that seem to be from an earlier full load
+	touched   map[*File]bool     // parts of the full load that only have another time, if the plan has no reload
 }
 
 // makePlan decides what an import does with each file of a listing. It depends only on its arguments, and changes none of them.
@@ -222,7 +223,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 		if err := p.planMoves(pending); err != nil {
 			return nil, err
 		}
-		if err := p.planReload(); err != nil {
+		if err := p.planReload(pending); err != nil {
 			return nil, err
 		}
 		p.accountForGone(gone, pending)
@@ -231,9 +232,12 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	if p.refusal != nil {
 		return p.plan, nil
 	}
-	if err := p.skipLeftOvers(pending); err != nil {
-		return nil, err
+	if p.reload == nil {
+		if err := p.findLeftOvers(pending); err != nil {
+			return nil, err
+		}
 	}
+	p.skipLeftOvers(pending)
 	if p.isCleanLoad() {
 		p.reload.isClean = true
 	}
@@ -251,6 +255,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 			return nil, err
 		}
 	}
+	p.markLeftOvers()
 	if err := order.findDoubts(pending, p.steps, p.reload); err != nil {
 		return nil, err
 	}

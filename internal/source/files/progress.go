@@ -52,7 +52,6 @@ func (p *progress) noteRead(i int, result *ingest.Result) {
 	showsEmptyTable := s.file.isFullLoad() && s.file.Size > 0 // so the next full load is a second one
 	r.IsEmpty = result.State == ingest.Empty && s.lines == 0 && !showsEmptyTable
 	r.IsSuperseded = r.IsSuperseded && result.Messages == 0
-	r.IsLeftOver = r.IsLeftOver && !r.wasRead // it was written again
 	r.isUpToDate = result.Lacks == 0 && !result.Waits
 	if r.isUpToDate {
 		p.keepState(i)

@@ -22,14 +22,14 @@ import (
 // After a kill before 2, the next import finds the same reload, and repeats it. An import that overlaps sees the count of
 // loads change, and ends with a conflict. DMS does not say when a load is complete, so parts that come later are simply added.
 //
-// oldparts.go and leftovers.go deal with old files that DMS has not deleted.
+// leftovers.go and oldparts.go deal with old files that DMS has not deleted.
 
 // reload is the part of a plan in which a full load replaces the rows of the topic.
 type reload struct {
 	parts   []*step
-	changes []*File        // that the topic has read already, and that still come after the load
-	older   []*File        // the parts that may be left from the old load
-	doubt   manifest.Doubt // zero unless the result may be wrong
+	changes []*File            // that the topic has read already, and that still come after the load
+	older   map[*File]leftOver // the parts that may be left from the old load
+	doubt   manifest.Doubt     // zero unless the result may be wrong
 
 	isNew   bool // DMS has sent all rows again. Otherwise the load is the old one, with a late or corrected part
 	isClean bool // see isCleanLoad
@@ -55,6 +55,16 @@ func (r *reload) files() []*File {
 		files = append(files, &replayed)
 	}
 	return files
+}
+
+// firstOlder returns the first of the parts that may be left from the old load, or nil.
+func (r *reload) firstOlder() *File {
+	for _, s := range r.parts {
+		if _, isOlder := r.older[s.file]; isOlder {
+			return s.file
+		}
+	}
+	return nil
 }
 
 func (r *reload) setDoubt(reason string, args ...any) {
@@ -154,25 +164,25 @@ func comparePart(probe probe, f *File, counted, stored manifest.Source) (partSta
 // listedLoad is the full load that a listing has, compared with the one that the topic has read.
 type listedLoad struct {
 	*planner
-	firsts firstParts
 	parts  []*step
 	states map[*step]partState
 }
 
 // planReload adds a reload to the plan if the listing has a full load that replaces the rows of the topic.
-func (p *planner) planReload() error {
-	hasPendingPart := slices.ContainsFunc(p.steps, func(s step) bool { return s.action == addFile && s.file.isFullLoad() })
+func (p *planner) planReload(pending []*step) error {
+	hasPendingPart := slices.ContainsFunc(pending, func(s *step) bool { return s.action == addFile && s.file.isFullLoad() })
 	if !hasPendingPart || !p.hasKeys { // rows without keys replace nothing
 		return nil
 	}
-	p.touched = make(map[*File]bool)
-	firsts := p.pendingFirstParts()
-	load := listedLoad{planner: p, firsts: firsts, states: make(map[*step]partState)}
+	if err := p.findLeftOvers(pending); err != nil {
+		return err
+	}
+	load := listedLoad{planner: p, states: make(map[*step]partState)}
 	for i := range p.steps {
 		s := &p.steps[i]
 		k := p.full.listed[s.file]
 		isOfOldLoad := k != nil && k.IsSuperseded && s.isUpToDate
-		if !s.file.isFullLoad() || isOfOldLoad || firsts.replaces(s.file) != nil {
+		if !s.file.isFullLoad() || isOfOldLoad || p.replacement(s.file) != nil {
 			continue
 		}
 		state, err := p.partStateOf(s)
@@ -180,11 +190,14 @@ func (p *planner) planReload() error {
 			return err
 		}
 		load.parts, load.states[s] = append(load.parts, s), state
-		p.touched[s.file] = state == partRewritten
 	}
 	r := load.decide()
 	p.replacesOldParts = load.areOldPartsReplaced(r)
 	if r == nil {
+		p.touched = make(map[*File]bool)
+		for _, s := range load.parts {
+			p.touched[s.file] = load.states[s] == partRewritten
+		}
 		return nil
 	}
 	other, err := load.findOtherTable(r)
@@ -205,34 +218,28 @@ func (l listedLoad) decide() *reload {
 	if !slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() }) {
 		return nil // these files are not the whole table
 	}
-	oldParts, hasChanges, hasAllFiles := 0, false, true
-	hadOtherFormat := false
+	oldParts, hasChanges, hasAllFiles := 0, l.full.hasChanges(), true
 	for _, d := range l.full.deliveries {
 		if !d.matters() {
 			continue
 		}
-		hasChanges = hasChanges || d.first.isChangeFile()
 		hasAllFiles = hasAllFiles && d.isListed()
 		if d.first.isFullLoad() {
 			oldParts++
-			hadOtherFormat = hadOtherFormat || l.firsts.hasOtherFormat(l.folder.standIn(d.first.ID))
 		}
 	}
 	has := func(state partState) bool {
 		return slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] == state })
 	}
-	wasFiledAway := func(s *step) bool {
-		return l.states[s] == partUntouched && (routeOf(s.file).isArchived || s.From != "")
-	}
 	beginsAnew := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && l.states[s] != partUntouched })
-	isAllNew := beginsAnew && !slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] != partNew && !wasFiledAway(s) })
+	isAllNew := beginsAnew && !slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] != partNew && !l.wasFiledAway(s) })
 
 	// A part has other rows than the topic has read of it.
 	wasOverwritten := has(partReplaced)
 	// A part has more rows, although DMS had finished it, since changes or further parts came after it.
 	grewAfterItsLoad := has(partGrown) && (hasChanges || (beginsAnew && oldParts > 1))
-	// The parts have new paths, and the topic has had a load before: with its changes, or in the same folder and another format.
-	isSecondLoad := isAllNew && oldParts > 0 && (hasChanges || hadOtherFormat)
+	// The parts have new paths, and the topic has had a load before: with its changes, or in another layout.
+	isSecondLoad := (isAllNew && oldParts > 0 && hasChanges) || l.hadOtherLayout()
 	// The load has no rows, like the one before it, so only its time shows that it is new.
 	isEmptyAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] == partNew && l.wasWholeLoad(s.file) })
 	// The folder was cleared for the load, and the topic has rows of the files that are gone, or a doubt about them.
@@ -242,9 +249,13 @@ func (l listedLoad) decide() *reload {
 	doubtsLostFiles := l.hasLateFile && len(l.full.deliveries) > 0 && l.hasOneSeries()
 	followsClearing := (isEmptyAgain && !hasAllFiles) || (hasOnlyNewFiles && doubtsLostFiles)
 	// The load is new, and DMS has written it after files that the topic has.
-	followsOldFiles := (isAllNew || isEmptyAgain) && slices.ContainsFunc(l.listing, func(f *File) bool {
+	isNewPart := make(map[*File]bool)
+	for _, s := range l.parts {
+		isNewPart[s.file] = l.states[s] == partNew
+	}
+	followsOldFiles := slices.ContainsFunc(l.listing, func(f *File) bool {
 		k := l.full.listed[f]
-		return k != nil && !k.IsSuperseded && l.firsts.replaces(f) != nil
+		return k != nil && !k.IsSuperseded && isNewPart[l.replacement(f)]
 	})
 	// A later part of the load has the name and the rows of one that a load in another format had replaced.
 	returned := slices.IndexFunc(l.parts, l.hasReturned)
@@ -255,11 +266,11 @@ func (l listedLoad) decide() *reload {
 	mayBeReload := has(partRewritten) && beginsAnew && !hasAllFiles
 
 	const lostChanges = "%s has replaced the rows of files that are gone, and that may have been newer"
-	r := &reload{parts: slices.Clone(l.parts)}
+	r := &reload{parts: slices.Clone(l.parts), older: make(map[*File]leftOver)}
 	switch {
 	case wasOverwritten, grewAfterItsLoad, isSecondLoad, followsClearing, followsOldFiles:
 		if beginsAnew {
-			r.parts = slices.DeleteFunc(r.parts, wasFiledAway)
+			r.parts = slices.DeleteFunc(r.parts, l.wasFiledAway)
 		}
 		l.replace(r)
 		r.isNew = r.isNew && beginsAnew
@@ -273,8 +284,8 @@ func (l listedLoad) decide() *reload {
 		r.changes = slices.DeleteFunc(slices.Clone(l.listing), func(f *File) bool {
 			return f.isFullLoad() || l.full.listed[f] == nil || l.full.listed[f].IsSuperseded
 		})
-		if left := leftOversOfDMS(r.changes, filesOf(r.parts)); len(left) > 0 {
-			r.setDoubt("%s", left[0].reason)
+		if first, second := findTwoLoads(filesOf(r.parts)); first != nil {
+			r.doubt = twoLoadsDoubt(first, second)
 		}
 		if !hasAllFiles {
 			r.setDoubt(lostChanges, r.parts[0].file.Name)
@@ -285,16 +296,41 @@ func (l listedLoad) decide() *reload {
 	default:
 		return nil
 	}
+	l.doubtOldFiles(r)
 	return r
 }
 
-// hasReturned reports whether a superseded part was written again with the same rows, and in the format of the load that counts.
+// wasFiledAway reports whether a person has moved a part out of the way of a new load. A part that lies as deep as a new first part
+// may be one of that load, with the rows of an old part.
+func (l listedLoad) wasFiledAway(part *step) bool {
+	isAsDeep := func(s *step) bool {
+		return s.file.isFirstPart() && l.states[s] != partUntouched && s.file.Depth == part.file.Depth
+	}
+	wasMoved := part.From != "" && !slices.ContainsFunc(l.parts, isAsDeep)
+	return l.states[part] == partUntouched && (routeOf(part.file).isArchived || wasMoved)
+}
+
+// hadOtherLayout reports whether the topic has rows of a part that cannot be of the same load as a first part that it has not read.
+func (l listedLoad) hadOtherLayout() bool {
+	var firsts []*File
+	for _, s := range l.parts {
+		if s.file.isFirstPart() && l.states[s] == partNew && !routeOf(s.file).isArchived {
+			firsts = append(firsts, l.folder.standIn(s.file.resolved))
+		}
+	}
+	return slices.ContainsFunc(l.full.deliveries, func(d *delivery) bool {
+		isOfLastLoad := d.matters() && d.first.isFullLoad() && !d.isLeftOver()
+		return isOfLastLoad && slices.ContainsFunc(firsts, func(first *File) bool { return hasOtherLayout(d.first, first) })
+	})
+}
+
+// hasReturned reports whether a superseded part was written again with the same rows, and in the layout of the load that counts.
 func (l listedLoad) hasReturned(part *step) bool {
 	k := l.full.listed[part.file]
 	if k == nil || !k.IsSuperseded || l.states[part] != partRewritten {
 		return false
 	}
-	return slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && s.file.endings() == part.file.endings() })
+	return slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && s.file.layout() == part.file.layout() })
 }
 
 // replace completes a reload whose files were written again.
@@ -308,8 +344,8 @@ func (l listedLoad) replace(r *reload) {
 		if k == nil || k.IsSuperseded {
 			continue
 		}
-		if f.isFullLoad() && l.firsts.replaces(f) != nil {
-			r.doubt = leftOverDoubt(f, first)
+		if f.isFullLoad() && l.replacement(f) != nil {
+			r.doubt = replacedDoubt(f, first)
 		}
 		if !f.isChangeFile() {
 			continue
@@ -325,18 +361,10 @@ func (l listedLoad) replace(r *reload) {
 			r.changes = append(r.changes, f)
 			r.setDoubt("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
 		case !routeOf(f).isArchived:
-			r.doubt = leftOverDoubt(f, first)
+			r.doubt = replacedDoubt(f, first)
 		}
 	}
-	hasOtherCase := r.doubt.Kind != ""
-	r.older = l.olderParts(r.parts, first)
-	if len(r.older) == 0 {
-		return
-	}
-	r.setDoubt("%s", olderPart(r.older[0], first))
-	if !hasOtherCase {
-		r.doubt.OldPartsIn = onlyOldParts
-	}
+	l.findUnwritten(r, first)
 }
 
 // doubtIfCleared plans a doubt about a full load that was written again with the same rows, if the files after it are
@@ -404,7 +432,7 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 func (p *planner) addReload(r *reload) {
 	for _, s := range r.parts {
 		s.action, s.wasRead, s.isUpToDate = reloadFile, true, true
-		s.IsSuperseded, s.IsEmpty, s.IsLeftOver = false, false, slices.Contains(r.older, s.file)
+		s.IsSuperseded, s.IsEmpty, s.IsLeftOver = false, false, r.older[s.file].load != nil
 		if k := p.full.listed[s.file]; k != nil {
 			k.IsSuperseded, k.IsEmpty, k.IsLeftOver = s.IsSuperseded, s.IsEmpty, s.IsLeftOver
 		}
@@ -451,8 +479,7 @@ func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPat
 				continue
 			}
 			k.IsSuperseded = true
-			state := k.state
-			state.Name, state.Origin = p.set.state(k.id), k.note.String()
+			state := k.noted(p.set)
 			if k.listed != nil {
 				listed[k.listed] = k
 			} else if d.first.isFullLoad() {

@@ -103,10 +103,15 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 }
 
 func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
+	forSeeds(t, count, func(t *testing.T, r *rand.Rand) { check(t, r, generate(r)) })
+}
+
+// forSeeds runs a subtest for each seed.
+func forSeeds(t *testing.T, count int, test func(*testing.T, *rand.Rand)) {
 	for i := range cmp.Or(*seeds, count) {
 		seed := *firstSeed + i
 		random := rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { check(t, random, generate(random)) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { test(t, random) })
 	}
 }
 

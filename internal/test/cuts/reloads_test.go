@@ -2,6 +2,7 @@ package cuts_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -122,12 +123,79 @@ func TestAnOldPartOfAnySegmentIsADoubt(t *testing.T) {
 	}
 }
 
-func TestChangesAboveThePartitionsOfANewLoadAreNotApplied(t *testing.T) {
+// Each step is a file with its age in hours and its lines, or "clear". C stands for the name of a change file, and DATE for its folder.
+func TestOldFilesOfDMSGiveTheSameResultInAnyCut(t *testing.T) {
+	late := []manifest.DoubtKind{manifest.DoubtLateFile}
+	for name, c := range map[string]struct {
+		steps  []string
+		rows   string
+		doubts []manifest.DoubtKind
+	}{
+		"changes above partitions":  {[]string{"9 C U,1,5 I,9,9", "1 p1/LOAD00000001.csv 1,1", "1 p2/LOAD00000001.csv 2,2"}, "1=1 2=2", late},
+		"changes in a date folder":  {[]string{"9 DATE/C U,1,5 I,9,9", "1 p1/LOAD00000001.csv 1,1", "1 p2/LOAD00000001.csv 2,2"}, "1=1 2=2", late},
+		"subpartitions":             {[]string{"9 C U,1,5 I,9,9", "1 p1/s1/LOAD00000001.csv 1,1", "1 p2/s1/LOAD00000001.csv 2,2"}, "1=1 2=2", late},
+		"segments after clearing":   {[]string{"9 LOAD00000001.csv 1,1 2,2", "clear", "1 SEGMENT1_LOAD00000001.csv 1,10"}, "1=10", nil},
+		"partitions after clearing": {[]string{"9 LOAD00000001.csv 1,1 2,2", "clear", "1 p1/LOAD00000001.csv 1,10"}, "1=10", nil},
+		"segments that remain": {
+			[]string{"9 SEGMENT1_LOAD00000001.csv 1,1", "9 SEGMENT2_LOAD00000001.csv 2,2", "1 LOAD00000001.csv 1,10"}, "1=10", late,
+		},
+		"a segment before changes": {
+			[]string{"9 SEGMENT1_LOAD00000001.csv 1,1", "9 SEGMENT2_LOAD00000001.csv 2,2", "8 C U,1,5", "1 SEGMENT1_LOAD00000001.csv 1,10"}, "1=10 2=2", late,
+		},
+		"a first part with the same rows": {[]string{"9 LOAD00000001.csv 1,1", "9 LOAD00000002.csv 2,2", "1 LOAD00000001.csv 1,1"}, "1=1 2=2", late},
+		"segments with one count": {
+			[]string{"9 SEGMENT1_LOAD00000001.csv 1,1", "9 SEGMENT2_LOAD00000002.csv 2,2", "1 SEGMENT1_LOAD00000001.csv 1,10"}, "1=10 2=2", late,
+		},
+		"a part that looks moved": {
+			[]string{"9 LOAD00000001.csv 1,1", "9 LOAD00000002.csv 2,2", "clear", "2 p1/LOAD00000001.csv 1,10", "1 p1/LOAD00000002.csv 2,2"}, "1=10 2=2", nil,
+		},
+	} {
+		for _, hasCyclesBetween := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", hasCyclesBetween), func(t *testing.T) {
+				w := newWorld(t, dmsOptions)
+				var names []string
+				for _, step := range c.steps {
+					if step == "clear" {
+						w.removes(names...)
+						continue
+					}
+					names = append(names, w.writesStep(step))
+					if hasCyclesBetween && !strings.HasPrefix(step, "2 ") {
+						w.Must(w.cycle())
+					}
+				}
+				w.Must(w.cycle())
+				w.has("n", c.rows, c.doubts...)
+			})
+		}
+	}
+}
+
+// writesStep writes the file of a step, and returns its name.
+func (w *world) writesStep(step string) string {
+	words := strings.Fields(step)
+	age, err := time.ParseDuration(words[0] + "h")
+	w.Must(err)
+	change, name, header := w.writesAgo(age), words[1], "id,n"
+	if folder, isChange := strings.CutSuffix(name, "C"); isChange {
+		name, header = strings.Replace(folder, "DATE", change[:4]+"/"+change[4:6]+"/"+change[6:8], 1)+change, "Op,id,n"
+	}
+	w.put("data/"+name, []byte(header+"\n"+strings.Join(words[2:], "\n")+"\n"))
+	return name
+}
+
+func TestASegmentFromBeforeChangesThatAreGoneIsADoubt(t *testing.T) {
 	w := newWorld(t, dmsOptions)
-	w.put("data/"+w.writesAgo(9*time.Hour), []byte("Op,id,n\nU,1,5\n"))
-	w.writesAgo(time.Hour)
-	w.put("data/p1/LOAD00000001.csv", []byte("id,n\n1,1\n"))
-	w.syncs("p2/LOAD00000001.csv", []string{"id,n", "2,2"}, "1=1 2=2", manifest.DoubtLateFile)
+	for _, step := range []string{"12 SEGMENT1_LOAD00000001.csv 1,1", "12 SEGMENT2_LOAD00000001.csv 2,2", "9 SEGMENT1_LOAD00000001.csv 1,10"} {
+		w.writesStep(step)
+		w.Must(w.cycle())
+	}
+	change := w.writesStep("8 C U,1,11")
+	w.Must(w.cycle())
+	w.removes(change)
+	w.writesStep("1 SEGMENT2_LOAD00000001.csv 2,20")
+	w.Must(w.cycle())
+	w.has("n", "1=10 2=20", manifest.DoubtLateFile)
 }
 
 func TestOneSegmentIsNotTakenForAWholeLoad(t *testing.T) {
@@ -182,11 +250,12 @@ func TestAColumnThatOnlyTheLoadHasIsLostInAnyCut(t *testing.T) {
 		t.Run(fmt.Sprint(hasCycleBetween), func(t *testing.T) {
 			w := newWorld(t, dmsOptions)
 			w.writesAgo(2 * time.Hour)
-			w.put("data/LOAD00000001.csv", []byte("id,n,a,b\n1,1,x,y\n"))
+			w.put("data/SEGMENT1_LOAD00000001.csv", []byte("id,n,a\n1,1,x\n"))
+			w.put("data/SEGMENT2_LOAD00000001.csv", []byte("id,n,a,b\n2,2,x,y\n"))
 			if hasCycleBetween {
 				w.Must(w.cycle())
 			}
-			w.syncs(w.writesAgo(time.Hour), []string{"Op,id,n,a", "U,1,2,x"}, "1=2", manifest.DoubtLostColumn)
+			w.syncs(w.writesAgo(time.Hour), []string{"Op,id,n,a", "U,1,2,x"}, "1=2 2=2", manifest.DoubtLostColumn)
 		})
 	}
 }
