@@ -146,9 +146,12 @@ func (t *target) planBackfill(ctx context.Context) (Found, *plan, error) {
 	}
 	for i := range p.steps {
 		s := &p.steps[i]
-		isOfReload := s.action == reloadFile || (s.action == addFile && p.replacesOldParts)
-		if p.refusal == nil && (isOfReload || (s.action == addFile && s.file.stream != nil)) {
-			return listing, nil, fmt.Errorf("%w: %s is a pipe, or is part of a new full load", source.ErrSplitChanged, s.file.Name)
+		switch {
+		case p.refusal != nil:
+		case s.action == reloadFile, s.action == addFile && p.replacesOldParts:
+			return listing, nil, fmt.Errorf("%w: %s is part of a new full load", source.ErrSplitChanged, s.file.Name)
+		case s.action == addFile && s.file.stream != nil:
+			return listing, nil, fmt.Errorf("%w: %s is a pipe", source.ErrSplitChanged, s.file.Name)
 		}
 	}
 	return listing, p, p.refusal

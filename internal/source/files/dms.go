@@ -1,8 +1,8 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -35,6 +35,9 @@ func (f *File) isFullLoad() bool {
 func (f *File) isChangeFile() bool {
 	return strings.HasPrefix(f.Base(), "20") && changeFileName().MatchString(f.Base())
 }
+
+// partName returns the name of a part without what follows its number.
+func (f *File) partName() string { return fullLoadName().FindString(f.Base()) }
 
 // isFirstPart reports whether a file begins a full load, or that of a partition.
 func (f *File) isFirstPart() bool { return f.isFullLoad() && firstPartName().MatchString(f.Base()) }
@@ -117,33 +120,48 @@ func (t tablesOfDMS) areSeveral() bool {
 	return !t.isOne || (len(t.owners) == 0 && len(t.loads) > 1 && slices.ContainsFunc(t.allLoads, isDeep))
 }
 
-// byTableOfDMS groups files of DMS by their tables. A table has a folder with change files, and the loads in and below it. The loads
-// that have no change files are one more group.
-func byTableOfDMS(files []*File) [][]*File {
-	owners := findTablesOfDMS(files).owners
-	tables := make(map[string][]*File)
+// tableFolders returns the folder of the table of each file of DMS. That is the outermost one with a full load at or above the file, if
+// it has change files. Otherwise it is the folder of the change files, below which the partitions lie. The loads without changes get "".
+func tableFolders(files []*File) map[*File]string {
+	hasLoad, hasChanges := make(map[string]bool), make(map[string]bool)
 	for _, f := range files {
-		folder, isChangeFile := owners[f]
-		if folder == "/" { // the parts are in the folders of partitions, if there are any
-			folder, _ = cutDateFolder(f)
+		if f.isFullLoad() {
+			hasLoad[f.home()] = true
 		}
-		if isChangeFile {
-			tables[folder] = append(tables[folder], f)
+	}
+	tables := make(map[*File]string, len(files))
+	for _, f := range files {
+		if f.isChangeFile() {
+			tables[f] = cmp.Or(outermost(hasLoad, f), f.homeWithoutDate())
+			hasChanges[tables[f]] = true
 		}
 	}
 	for _, f := range files {
-		if !f.isFullLoad() {
-			continue
+		if f.isFullLoad() {
+			tables[f] = outermost(hasChanges, f)
 		}
-		table := ""
-		for folder := range foldersOf(f.home()) {
-			if tables[folder] != nil {
-				table = folder
-			}
-		}
-		tables[table] = append(tables[table], f)
 	}
-	return slices.Collect(maps.Values(tables))
+	return tables
+}
+
+// outermost returns the first of some folders that a file is in or below, or "".
+func outermost(folders map[string]bool, f *File) string {
+	for folder := range foldersOf(f.home()) {
+		if folders[folder] {
+			return folder
+		}
+	}
+	return ""
+}
+
+// homeWithoutDate returns the home of a change file without the folders for the date of its commits. The name of a shard can look like
+// a date, too, but hardly like a recent one.
+func (f *File) homeWithoutDate() string {
+	const longestDelay = 62 * 24 * time.Hour
+	if folder, end := cutDateFolder(f); end.Sub(f.writtenAt()).Abs() < longestDelay {
+		return folder
+	}
+	return f.home()
 }
 
 // inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other

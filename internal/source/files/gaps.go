@@ -272,7 +272,8 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 
 // mixedLoads is the Gaps.Lost of a source that still has a file from before its last full load.
 func mixedLoads(f *File) string {
-	return "a consistent set of files (" + f.Name + " is older than the last full load; remove all such files)"
+	return "a consistent set of files (" + f.Name + " is older than the last full load, or than a part of it; remove all files from before " +
+		"that load, or add `--missing delete` if there are none)"
 }
 
 // lostRows names a file that was overwritten with one that begins differently, as a log after its rotation. Other changes of a

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,49 +24,56 @@ func (p *planner) findLeftOvers(pending []*step) error {
 	if !slices.ContainsFunc(pending, func(s *step) bool { return s.file.isOfDMS() }) {
 		return nil
 	}
-	var files []*File
-	isPending := make(map[*File]bool)
+	files := slices.DeleteFunc(slices.Clone(p.listing), func(f *File) bool { return !f.isOfDMS() })
+	resynced, err := p.notesOfResyncedTopic(files)
+	if err != nil {
+		return err
+	}
+	notes, isPending := make(map[*File]note), make(map[*File]bool)
 	for i := range p.steps {
 		s := &p.steps[i]
-		if s.file.isOfDMS() && s.From == "" && !routeOf(s.file).isArchived {
-			files, isPending[s.file] = append(files, s.file), s.action == addFile || s.action == reloadFile
+		if s.action == addFile && resynced[s.file].IsTouched {
+			s.IsTouched = true
 		}
+		notes[s.file], isPending[s.file] = cmp.Or(resynced[s.file], s.note), s.action == addFile || s.action == reloadFile
 	}
-	for _, table := range byTableOfDMS(files) {
-		order := newLoadOrder(table, p.fileOrder == source.ByName)
+	tables, folders := make(map[string][]*File), tableFolders(files)
+	for _, f := range files {
+		tables[folders[f]] = append(tables[folders[f]], f)
+	}
+	for _, table := range tables {
+		order := newLoadOrder(table, notes, p.fileOrder == source.ByName)
 		breaches := order.breaches()
 		for f, left := range breaches {
-			isExcused, err := p.isExcused(f, &left)
-			if err != nil {
-				return err
-			}
-			left.isCertain = left.isCertain && isPending[left.load]
+			inTopic, isKnown := resynced[f]
+			countsInTopic := isKnown && !inTopic.IsSuperseded // its load may have been touched since the last cycle
+			left.isCertain = left.isCertain && isPending[left.load] && !countsInTopic
+			left.isNews = isPending[left.load]
 			breaches[f] = left
-			if isExcused {
-				delete(breaches, f)
-			}
 		}
 		maps.Copy(p.leftOvers, order.withOlder(breaches))
 	}
 	return nil
 }
 
-// isExcused reports whether a file seems to be left over only because its load was touched. If that may be so, the evidence is not certain.
-func (p *planner) isExcused(f *File, left *leftOver) (bool, error) {
-	if p.touched[left.load] { // a load with fewer parts can begin with the same rows
-		return f.isChangeFile() || hasOtherLayout(f, left.load), nil
+// notesOfResyncedTopic returns what the topic of a resync or an audit knows of those files that it has read as they are now. It has
+// compared their rows with earlier ones, so it knows more than their times show.
+func (p *planner) notesOfResyncedTopic(files []*File) (map[*File]note, error) {
+	if p.resyncOf == nil {
+		return nil, nil
 	}
-	if p.resyncOf == nil || !left.isCertain {
-		return false, nil
+	names := make([]string, len(files))
+	for i, f := range files {
+		names[i] = p.set.state(f.ID)
 	}
-	// The topic of a resync or an audit has compared the rows of the load, so it knows if only the time of the load is new.
-	own, load := p.set.state(f.ID), p.set.state(left.load.ID)
-	states, err := p.resyncOf.getAll([]string{own, load})
-	if state, isKnown := states[own]; !isKnown || noteOf(state).IsSuperseded {
-		return false, err
+	states, err := p.resyncOf.getAll(names)
+	notes := make(map[*File]note)
+	for i, f := range files {
+		if state, isKnown := states[names[i]]; isKnown && state.Last == f.fingerprint() {
+			notes[f] = noteOf(state)
+		}
 	}
-	left.isCertain = false
-	return f.isChangeFile() && states[load].Last == left.load.fingerprint() && left.load.modified.Sub(f.modified) <= copyTime, err
+	return notes, err
 }
 
 // replacement returns the first part of the load that DMS has written after a file and in its place, or nil.
@@ -119,10 +127,10 @@ func (p *planner) markLeftOvers() {
 			s.IsLeftOver = false // it was written again
 		}
 		switch {
-		case !isLeftOver || s.action == reloadFile:
+		case !isLeftOver || s.action == reloadFile || !p.folder.givesOrder():
 		case s.action == addFile && !s.wasRead:
 			s.IsLeftOver, s.orderDoubt = true, left.doubt(s.file)
-		case s.file.isFullLoad():
+		case s.file.isFullLoad() && left.isNews:
 			p.markOldPart(s, left)
 		}
 	}

@@ -28,12 +28,23 @@ const (
 
 func (f *File) hasTimeOfDMS() bool { return f.modified.Sub(f.writtenAt()).Abs() < uploadTime }
 
+// isCopiedWith reports whether a file is a change file that has about the time of a part instead of its own.
+func (f *File) isCopiedWith(part *File) bool {
+	return f.modified.Sub(part.modified).Abs() < copyTime && f.isChangeFile() && !f.hasTimeOfDMS()
+}
+
 func (f *File) seriesInLayout() string { return f.loadSeries() + f.layout() }
 
 // leftOver is the evidence that a file is from an earlier full load.
 type leftOver struct {
 	load      *File // a first part of a later load
+	isNews    bool  // the topic has not read that part as it is
 	isCertain bool  // a copy of the folder, or an edit, would not explain the file
+}
+
+func (left leftOver) uncertain() leftOver {
+	left.isCertain = false
+	return left
 }
 
 // doubt returns that of a file whose rows count although it is left over.
@@ -46,34 +57,66 @@ func (left leftOver) doubt(f *File) manifest.Doubt {
 	return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason, OldPartsIn: onlyOldParts}
 }
 
-// loadOrder has the files of one table of DMS, and the newest of its first parts.
-type loadOrder struct {
-	files  []*File
-	isCopy bool // the change files do not have the times at which DMS wrote them
-
+// firstParts has the newest of some first parts.
+type firstParts struct {
 	newest          *File
 	inFolder, below map[string]*File // by folder
-	ofSeries        map[string]*File
+	ofSeries        map[string]*File // by seriesInLayout
 }
 
-// newLoadOrder takes the files of a table. timesAreOfCopy says that the user has ruled their times out.
-func newLoadOrder(files []*File, timesAreOfCopy bool) *loadOrder {
-	o := &loadOrder{
-		files: files, isCopy: timesAreOfCopy,
-		inFolder: make(map[string]*File), below: make(map[string]*File), ofSeries: make(map[string]*File),
-	}
+func newFirstParts(files []*File) firstParts {
+	p := firstParts{inFolder: make(map[string]*File), below: make(map[string]*File), ofSeries: make(map[string]*File)}
 	for _, f := range files {
-		if !f.isFirstPart() {
-			continue
-		}
 		home, series := f.home(), f.seriesInLayout()
-		o.newest, o.inFolder[home], o.ofSeries[series] = newer(o.newest, f), newer(o.inFolder[home], f), newer(o.ofSeries[series], f)
+		p.newest, p.inFolder[home], p.ofSeries[series] = newer(p.newest, f), newer(p.inFolder[home], f), newer(p.ofSeries[series], f)
 		for folder := range foldersOf(home[:max(0, len(home)-1)]) {
-			o.below[folder] = newer(o.below[folder], f)
+			p.below[folder] = newer(p.below[folder], f)
 		}
 	}
-	o.isCopy = o.isCopy || slices.ContainsFunc(files, func(f *File) bool {
-		return o.newest != nil && f.isChangeFile() && !f.hasTimeOfDMS() && f.modified.Sub(o.newest.modified).Abs() < copyTime
+	return p
+}
+
+// inOtherLayout returns the first parts that break rule 1 together with a part. One in its own folder comes first.
+func (p firstParts) inOtherLayout(part *File) []*File {
+	home := part.home()
+	others := []*File{p.inFolder[home], p.below[home]}
+	for folder := range foldersOf(home) {
+		others = append(others, p.inFolder[folder])
+	}
+	return slices.DeleteFunc(others, func(first *File) bool { return first == nil || !hasOtherLayout(part, first) })
+}
+
+// loadOrder has the files of one table of DMS.
+type loadOrder struct {
+	files    []*File
+	wasMoved map[*File]bool // so its time may be that of the move
+
+	written   firstParts // those that DMS may have written at their times
+	beginning firstParts // those of them that are not known to have the rows of an earlier file
+
+	hasParts map[string]bool // by folder
+	isCopy   bool            // the change files do not have the times at which DMS wrote them
+}
+
+// newLoadOrder takes the files of a table, with what a topic has noted about them. timesAreOfCopy says that the user has ruled their
+// times out.
+func newLoadOrder(files []*File, notes map[*File]note, timesAreOfCopy bool) *loadOrder {
+	o := &loadOrder{files: files, wasMoved: make(map[*File]bool), hasParts: make(map[string]bool)}
+	var firsts []*File
+	for _, f := range files {
+		o.wasMoved[f] = notes[f].From != "" || routeOf(f).isArchived
+		if f.isFullLoad() && !o.wasMoved[f] {
+			o.hasParts[f.home()] = true
+		}
+		if f.isFirstPart() && !o.wasMoved[f] {
+			firsts = append(firsts, f)
+		}
+	}
+	o.written = newFirstParts(firsts)
+	o.beginning = newFirstParts(slices.DeleteFunc(firsts, func(f *File) bool { return notes[f].IsTouched }))
+	load := o.beginning.newest
+	o.isCopy = timesAreOfCopy || slices.ContainsFunc(files, func(f *File) bool {
+		return load != nil && !o.wasMoved[f] && f.isCopiedWith(load)
 	})
 	return o
 }
@@ -89,7 +132,7 @@ func newer(known, f *File) *File {
 // breaches returns the files that break one of the three rules.
 func (o *loadOrder) breaches() map[*File]leftOver {
 	found := make(map[*File]leftOver)
-	if o.newest == nil {
+	if o.written.newest == nil {
 		return found
 	}
 	for _, f := range o.files {
@@ -106,31 +149,44 @@ func (o *loadOrder) breaches() map[*File]leftOver {
 
 // laterLoadOfChanges applies rule 3. It returns the zero value if the file follows it.
 func (o *loadOrder) laterLoadOfChanges(f *File) leftOver {
-	age := o.newest.modified.Sub(f.modified)
-	isCertain := !o.isCopy && f.hasTimeOfDMS()
-	if age <= 0 || !f.writtenAt().Before(o.newest.modified) || (!isCertain && age <= copyTime) {
+	load := o.beginning.newest
+	if load == nil || !f.writtenAt().Before(load.modified) {
 		return leftOver{}
 	}
-	return leftOver{load: o.newest, isCertain: isCertain}
+	age := load.modified.Sub(f.modified)
+	if o.wasMoved[f] && !o.isCopy {
+		age = max(age, load.modified.Sub(f.writtenAt()))
+	}
+	hasTimeOfDMS := !o.isCopy && f.hasTimeOfDMS()
+	if age <= 0 || (!hasTimeOfDMS && age <= copyTime) {
+		return leftOver{}
+	}
+	return leftOver{load: load, isCertain: hasTimeOfDMS && !o.wasMoved[f] && o.isLoadOf(f, load)}
+}
+
+// isLoadOf reports whether a first part is where the load of a change file belongs: in the nearest folder with parts at or above the file, or
+// else in that of a partition.
+func (o *loadOrder) isLoadOf(changes, first *File) bool {
+	nearest := ""
+	for folder := range foldersOf(changes.home()) {
+		if o.hasParts[folder] {
+			nearest = folder
+		}
+	}
+	return nearest == "" || nearest == first.home()
 }
 
 // laterLoadOfPart applies the rules 1 and 2. It returns the zero value if the part follows them.
 func (o *loadOrder) laterLoadOfPart(part *File) leftOver {
-	home := part.home()
-	others := []*File{o.inFolder[home], o.below[home]}
-	for folder := range foldersOf(home) {
-		others = append(others, o.inFolder[folder])
-	}
-	for _, first := range others {
-		if first != nil && first.modified.After(part.modified) && hasOtherLayout(part, first) {
-			return leftOver{load: first, isCertain: first.home() == home}
+	if !o.wasMoved[part] { // a move can give it another folder, and compress it
+		for _, first := range o.beginning.inOtherLayout(part) {
+			if first.modified.After(part.modified) {
+				return leftOver{load: first, isCertain: first.home() == part.home()}
+			}
 		}
 	}
-	first := o.ofSeries[part.seriesInLayout()]
-	if first == nil { // the segments of a load can share one count
-		first = o.inFolder[home]
-	}
-	if first != nil && !part.isFirstPart() && first.modified.Sub(part.modified) > copyTime {
+	first := o.written.ofSeries[part.seriesInLayout()] // a load with fewer parts can begin with the same rows
+	if first != nil && first.modified.Sub(part.modified) > copyTime {
 		return leftOver{load: first}
 	}
 	return leftOver{}
@@ -145,7 +201,9 @@ func (o *loadOrder) withOlder(breaches map[*File]leftOver) map[*File]leftOver {
 		if !isBreach {
 			continue
 		}
-		last = newer(last, f)
+		if f.modified.Before(left.load.modified) { // otherwise it has the time of a move
+			last = newer(last, f)
+		}
 		if left.isCertain && f.isFullLoad() {
 			lastCertain[f.home()] = newer(lastCertain[f.home()], f)
 		}
@@ -157,13 +215,13 @@ func (o *loadOrder) withOlder(breaches map[*File]leftOver) map[*File]leftOver {
 	for _, f := range o.files {
 		_, isBreach := breaches[f]
 		if !isBreach && !f.modified.After(last.modified) {
-			found[f] = leftOver{load: breaches[last].load}
+			found[f] = breaches[last].uncertain()
 		}
-		if !f.isFullLoad() {
+		if !f.isFullLoad() || o.wasMoved[f] {
 			continue
 		}
-		if left, continues := breaches[o.ofSeries[f.seriesInLayout()]]; !isBreach && continues && f.modified.Before(left.load.modified) {
-			found[f] = leftOver{load: left.load}
+		if left, continues := breaches[o.written.ofSeries[f.seriesInLayout()]]; !isBreach && continues && f.modified.Before(left.load.modified) {
+			found[f] = left.uncertain()
 		}
 		if later := lastCertain[f.home()]; later != nil && f.modified.Before(later.modified) { // a load in another layout came between
 			found[f] = breaches[later]

@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -52,7 +53,8 @@ func (p *planner) planMoves(pending []*step) error {
 	finder := moveFinder{p, make(map[manifest.Fingerprint][]*knownPath), make(map[*delivery]bool)}
 	for _, d := range p.full.deliveries {
 		k := d.furthest()
-		if k.cursor.First.Line == 0 {
+		isEmptyPart := k.hadNoRows() && d.first.isFullLoad() // as a new file, it would be a load that empties the table
+		if k.cursor.First.Line == 0 && !isEmptyPart {
 			continue
 		}
 		finder.byFirstLine[k.cursor.First] = append(finder.byFirstLine[k.cursor.First], k)
@@ -99,7 +101,7 @@ func (m moveFinder) recognize(s *step, contents *File, isNext bool) (best match,
 	}
 	err := m.probe.tally(contents, func(lines *cursor.Tally) error {
 		first, err := lines.First()
-		if err != nil {
+		if err != nil && (err != io.EOF || !at.isFullLoad()) {
 			return err
 		}
 		var possible []match
@@ -137,8 +139,10 @@ func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) rel
 			return maybeMoved
 		}
 		return deliveredAgain
-	case was.isFullLoad() && at.isFullLoad() && was.Base() != at.Base():
+	case was.isFullLoad() && at.isFullLoad() && (was.partName() != at.partName() || isLongerPart(s.file, k)):
 		return deliveredAgain // DMS has divided a new load in another way
+	case k.cursor.Lines == 0 && !keepsTime && !isFiledAway(was, at):
+		return deliveredAgain // all parts without rows are equal
 	case keepsName(was, at) && isFiledAway(was, at):
 		return moved // or copied, which in a bucket is the first half of a move
 	case !hasVanished:
@@ -151,10 +155,15 @@ func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) rel
 	return maybeMoved
 }
 
+// isLongerPart reports whether a part has more bytes than a complete one that the topic has read, and the same format.
+func isLongerPart(part *File, k *knownPath) bool {
+	return k.state.Last.Line > 0 && part.Size > k.state.Last.Line && part.Base() == path.Base(k.id)
+}
+
 // adopt makes a step take its file for a known one. Unless the file has grown, it need not be read again.
 func (m moveFinder) adopt(s *step, found match) {
 	f, from := s.file, found.known
-	hasGrown := from.state.Name == "" || from.state.Last.Line != f.Size
+	hasGrown := !from.hadNoRows() && (from.state.Name == "" || from.state.Last.Line != f.Size)
 	s.note, s.wasRead, s.lines = from.note, true, from.cursor.Lines
 	s.From = cmp.Or(from.From, from.id)
 

@@ -172,7 +172,6 @@ type planner struct {
 	probe   probe
 
 	leftOvers map[*File]leftOver // the listed files that seem to be from an earlier full load
-	touched   map[*File]bool     // parts of the full load that only have another time, if the plan has no reload
 }
 
 // makePlan decides what an import does with each file of a listing. It depends only on its arguments, and changes none of them.

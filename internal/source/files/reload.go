@@ -2,7 +2,6 @@ package files
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -71,96 +70,6 @@ func (r *reload) setDoubt(reason string, args ...any) {
 	r.doubt = manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: fmt.Sprintf(reason, args...)}
 }
 
-// partState says what has become of a file of a full load since the topic has read it.
-type partState int
-
-const (
-	partUntouched partState = iota
-	partRewritten           // with the same rows
-	partNew
-	partGrown
-	partReplaced
-)
-
-func (s partState) hasOtherRows() bool { return s == partGrown || s == partReplaced }
-
-// partStateOf compares a listed file of a full load with what the topic has of it.
-func (p *planner) partStateOf(s *step) (partState, error) {
-	k := p.full.listed[s.file]
-	switch {
-	case s.isUpToDate:
-		return partUntouched, nil
-	case k == nil:
-		return p.stateAfterResync(s.file)
-	case k.hadNoRows() && s.file.store == nil && k.state.Last == s.file.fingerprint():
-		return partUntouched, nil // as after chmod
-	case p.wasWholeLoad(s.file) && k.state.Last.Line != s.file.Size:
-		return partReplaced, nil
-	}
-	return comparePart(p.probe, s.file, k.cursor, k.state)
-}
-
-// hadNoRows reports whether a part that still counts was read to its end, and had bytes but no rows.
-func (k *knownPath) hadNoRows() bool {
-	return k.state.Last.Line > 0 && k.cursor.Lines == 0 && !k.IsSuperseded
-}
-
-// wasWholeLoad reports whether the topic has read a listed part as the load of an empty table. An empty segment or partition is none.
-func (p *planner) wasWholeLoad(part *File) bool {
-	k := p.full.listed[part]
-	return k != nil && k.hadNoRows() && part.isFirstPart() && p.hasOneSeries()
-}
-
-// hasOneSeries reports whether all parts that are listed or were read are numbered together, so that a first part begins a load.
-func (p *planner) hasOneSeries() bool {
-	files := slices.Clone(p.listing)
-	for _, d := range p.full.deliveries {
-		files = append(files, d.first)
-	}
-	series := make(map[string]bool)
-	for _, f := range files {
-		if f.isFullLoad() {
-			series[f.loadSeries()] = true
-		}
-	}
-	return len(series) == 1
-}
-
-// comparePart compares a file of a full load with the cursor and the state that were stored under its name.
-func comparePart(probe probe, f *File, counted, stored manifest.Source) (partState, error) {
-	switch {
-	case counted.Lines == 0:
-		return partNew, nil
-	case counted.First.Line == 0, routeOf(f).isArchived:
-		return partUntouched, nil // the ordinary import compares it
-	case f.store == nil && stored.Last == f.fingerprint():
-		return partUntouched, nil // as after chmod
-	}
-	state := partReplaced
-	err := probe.tally(f, func(lines *cursor.Tally) error {
-		if first, err := lines.First(); err != nil || first != counted.First {
-			return err
-		}
-		if isSame, err := lines.Reaches(counted); err != nil || !isSame {
-			return err
-		}
-		if stored.Last == (manifest.Fingerprint{}) { // an earlier import has not got to its end
-			state = partUntouched
-			return nil
-		}
-		state = partRewritten
-		err := lines.Next()
-		if err != io.EOF {
-			state = partGrown
-		}
-		return err
-	})
-	if endsComparison(err) {
-		err = nil
-	}
-	return state, err
-}
-
 // listedLoad is the full load that a listing has, compared with the one that the topic has read.
 type listedLoad struct {
 	*planner
@@ -173,6 +82,9 @@ func (p *planner) planReload(pending []*step) error {
 	hasPendingPart := slices.ContainsFunc(pending, func(s *step) bool { return s.action == addFile && s.file.isFullLoad() })
 	if !hasPendingPart || !p.hasKeys { // rows without keys replace nothing
 		return nil
+	}
+	for _, s := range pending {
+		s.IsTouched = s.IsTouched && s.action != addFile // until its rows are compared
 	}
 	if err := p.findLeftOvers(pending); err != nil {
 		return err
@@ -191,12 +103,13 @@ func (p *planner) planReload(pending []*step) error {
 		}
 		load.parts, load.states[s] = append(load.parts, s), state
 	}
+	touched := slices.DeleteFunc(slices.Clone(load.parts), func(s *step) bool { return !load.isTouched(s) })
+	load.addEarlierTouches()
 	r := load.decide()
 	p.replacesOldParts = load.areOldPartsReplaced(r)
 	if r == nil {
-		p.touched = make(map[*File]bool)
-		for _, s := range load.parts {
-			p.touched[s.file] = load.states[s] == partRewritten
+		for _, s := range touched {
+			s.IsTouched = true
 		}
 		return nil
 	}
@@ -205,8 +118,9 @@ func (p *planner) planReload(pending []*step) error {
 		return err
 	}
 	if other != "" {
-		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s; with all of its files in one source, run "+
-			"%w, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, commandline.Run("compact repair TOPIC --missing delete", p.topic))
+		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s. If the source has all files of both, or those "+
+			"rows should go, run %w. Otherwise use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other,
+			commandline.Run("compact repair TOPIC --missing delete", p.topic))
 		return nil
 	}
 	p.addReload(r)
@@ -231,8 +145,9 @@ func (l listedLoad) decide() *reload {
 	has := func(state partState) bool {
 		return slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] == state })
 	}
+	filedAway := l.findFiledAway()
 	beginsAnew := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && l.states[s] != partUntouched })
-	isAllNew := beginsAnew && !slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] != partNew && !l.wasFiledAway(s) })
+	isAllNew := beginsAnew && !slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] != partNew && !filedAway[s] })
 
 	// A part has other rows than the topic has read of it.
 	wasOverwritten := has(partReplaced)
@@ -270,7 +185,7 @@ func (l listedLoad) decide() *reload {
 	switch {
 	case wasOverwritten, grewAfterItsLoad, isSecondLoad, followsClearing, followsOldFiles:
 		if beginsAnew {
-			r.parts = slices.DeleteFunc(r.parts, l.wasFiledAway)
+			r.parts = slices.DeleteFunc(r.parts, func(s *step) bool { return filedAway[s] })
 		}
 		l.replace(r)
 		r.isNew = r.isNew && beginsAnew
@@ -300,27 +215,39 @@ func (l listedLoad) decide() *reload {
 	return r
 }
 
-// wasFiledAway reports whether a person has moved a part out of the way of a new load. A part that lies as deep as a new first part
-// may be one of that load, with the rows of an old part.
-func (l listedLoad) wasFiledAway(part *step) bool {
-	isAsDeep := func(s *step) bool {
-		return s.file.isFirstPart() && l.states[s] != partUntouched && s.file.Depth == part.file.Depth
-	}
-	wasMoved := part.From != "" && !slices.ContainsFunc(l.parts, isAsDeep)
-	return l.states[part] == partUntouched && (routeOf(part.file).isArchived || wasMoved)
-}
-
-// hadOtherLayout reports whether the topic has rows of a part that cannot be of the same load as a first part that it has not read.
-func (l listedLoad) hadOtherLayout() bool {
-	var firsts []*File
+// findFiledAway returns the parts that a person has moved out of the way of a new load. A part that seems to have moved to the depth of
+// that load may also be one of its own, with the rows of an old part. It is none if the load has a part at its earlier path.
+func (l listedLoad) findFiledAway() map[*step]bool {
+	newDepths, newPaths := make(map[int]bool), make(map[string]bool)
 	for _, s := range l.parts {
-		if s.file.isFirstPart() && l.states[s] == partNew && !routeOf(s.file).isArchived {
-			firsts = append(firsts, l.folder.standIn(s.file.resolved))
+		if l.states[s] != partUntouched {
+			newDepths[s.file.Depth], newPaths[s.id] = true, true
 		}
 	}
+	found := make(map[*step]bool)
+	for _, s := range l.parts {
+		wasMoved := s.From != "" && (!newDepths[s.file.Depth] || newPaths[s.From] || isFiledAway(l.folder.standIn(s.From), s.file))
+		found[s] = l.states[s] == partUntouched && (routeOf(s.file).isArchived || wasMoved)
+	}
+	return found
+}
+
+// hadOtherLayout reports whether the topic has rows of a part that cannot be of the same load as a first part that it has not read. If the
+// two are in different folders, the old one must be gone: otherwise the new one may be a copy, or of another table.
+func (l listedLoad) hadOtherLayout() bool {
+	var files []*File
+	for _, s := range l.parts {
+		if s.file.isFirstPart() && l.states[s] == partNew && !routeOf(s.file).isArchived {
+			files = append(files, l.folder.standIn(s.file.resolved))
+		}
+	}
+	firsts := newFirstParts(files)
 	return slices.ContainsFunc(l.full.deliveries, func(d *delivery) bool {
-		isOfLastLoad := d.matters() && d.first.isFullLoad() && !d.isLeftOver()
-		return isOfLastLoad && slices.ContainsFunc(firsts, func(first *File) bool { return hasOtherLayout(d.first, first) })
+		if !d.matters() || !d.first.isFullLoad() || d.isLeftOver() {
+			return false
+		}
+		isInPlace := slices.ContainsFunc(d.paths, func(k *knownPath) bool { return k.listed != nil && k.From == "" })
+		return slices.ContainsFunc(firsts.inOtherLayout(d.first), func(first *File) bool { return !isInPlace || first.home() == d.first.home() })
 	})
 }
 
@@ -404,7 +331,14 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 			reloaded[folder] = reloaded[folder] || l.states[s] != partUntouched
 		}
 	}
-	others := make(map[string]bool) // folders of other loads
+	var known []*File
+	for _, d := range l.full.deliveries {
+		if d.matters() && d.first.isOfDMS() {
+			known = append(known, d.first)
+		}
+	}
+	tables := tableFolders(known)
+	others := make(map[string]bool) // folders of other loads, and of their tables
 	for _, d := range l.full.deliveries {
 		if !d.matters() || !d.first.isFullLoad() {
 			continue
@@ -412,7 +346,7 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 		if !d.isListed() && !d.hasVanished(l.probe) {
 			return d.first.Name, nil
 		}
-		others[d.first.home()] = !reloaded[d.first.home()]
+		others[d.first.home()], others[tables[d.first]] = !reloaded[d.first.home()], !reloaded[tables[d.first]]
 	}
 	isReplayed := func(k *knownPath) bool { return slices.Contains(r.changes, k.listed) }
 	for _, d := range l.full.deliveries {
@@ -432,9 +366,10 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 func (p *planner) addReload(r *reload) {
 	for _, s := range r.parts {
 		s.action, s.wasRead, s.isUpToDate = reloadFile, true, true
-		s.IsSuperseded, s.IsEmpty, s.IsLeftOver = false, false, r.older[s.file].load != nil
+		_, isOlder := r.older[s.file]
+		s.note = note{From: s.From, IsLeftOver: isOlder}
 		if k := p.full.listed[s.file]; k != nil {
-			k.IsSuperseded, k.IsEmpty, k.IsLeftOver = s.IsSuperseded, s.IsEmpty, s.IsLeftOver
+			k.note = note{From: k.From, IsLeftOver: isOlder}
 		}
 		r.states = append(r.states, s.state(p.set, s.file))
 		p.partlyRead.remove(s.id)

@@ -90,6 +90,7 @@ type note struct {
 	From         string `json:"from,omitempty"`      // the path under which the file was first read, if it was moved since
 	IsEmpty      bool   `json:"empty,omitzero"`      // it has no records
 	IsSuperseded bool   `json:"superseded,omitzero"` // a later full load has replaced its rows
+	IsTouched    bool   `json:"touched,omitzero"`    // it is a part of a full load, and was written again with the same rows
 	IsLeftOver   bool   `json:"left_over,omitzero"`  // it seems older than the full load that it was added after, and the user was told to remove it
 }
 

@@ -1,6 +1,8 @@
 package cuts_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -22,6 +24,8 @@ import (
 //
 //   - The table is right or suspect, unless the files that the cycles have seen could also be those of a single load.
 //   - A task that clears its folder causes no doubt, unless a cycle runs during a load, or a load repeats the rows of a part.
+//   - Neither does a person who archives, compresses or copies its files.
+//   - A resync of a right table leaves it right or suspect.
 //   - A resync makes the table right once the old files are removed.
 func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 	t.Parallel()
@@ -88,6 +92,7 @@ type writtenFile struct {
 	part   int
 	ids    []int
 
+	hasTimeOfDMS       bool
 	seenIn, lastSeenIn int // the first and the last cycle that have listed it, counted from 1
 }
 
@@ -99,13 +104,15 @@ type reloadedFolder struct {
 
 	dateFolders  string // a layout of time
 	uploadLag    time.Duration
-	clearsOneIn  int // of so many loads; 0 for none
-	isTidied     bool
+	clearsOneIn  int  // of so many loads; 0 for none
+	isTidied     bool // a person removes imported files
+	isKept       bool // a person archives or copies them
 	repeatsRows  bool
 	cyclesInLoad bool
 
 	files   []*writtenFile
-	listed  map[string]*writtenFile
+	listed  map[string]*writtenFile // where DMS has written them
+	archive map[string]*writtenFile
 	cycles  int
 	wasEasy bool // so far nothing may cause a doubt
 	story   []string
@@ -114,12 +121,12 @@ type reloadedFolder struct {
 func newReloadedFolder(w *world) *reloadedFolder {
 	r := w.Rand
 	f := &reloadedFolder{
-		world: w, listed: make(map[string]*writtenFile), shape: r.IntN(len(loadShapes)),
+		world: w, listed: make(map[string]*writtenFile), archive: make(map[string]*writtenFile), shape: r.IntN(len(loadShapes)),
 		task:        &dmsTask{Rand: r, now: time.Now().Add(-30 * 24 * time.Hour).UTC(), ending: pick(r, "csv", "parquet"), listed: make(map[string]int)},
 		dateFolders: pick(r, "", "", "2006/01/02/", "20060102/"), uploadLag: pick(r, 0, 0, 10*time.Minute), clearsOneIn: pick(r, 0, 1, 1, 2),
-		isTidied: r.IntN(4) == 0, repeatsRows: r.IntN(3) == 0, cyclesInLoad: r.IntN(2) == 0,
+		isTidied: r.IntN(4) == 0, isKept: r.IntN(3) == 0, repeatsRows: r.IntN(3) == 0, cyclesInLoad: r.IntN(2) == 0,
 	}
-	f.wasEasy = f.clearsOneIn == 1 && !f.isTidied && !f.repeatsRows && !f.cyclesInLoad
+	f.wasEasy = !f.isTidied && !f.cyclesInLoad
 	return f
 }
 
@@ -127,6 +134,7 @@ func newReloadedFolder(w *world) *reloadedFolder {
 func (f *reloadedFolder) load() {
 	d := f.task
 	d.loads++
+	f.wasEasy = f.wasEasy && (d.loads == 1 || (f.clearsOneIn == 1 && !f.repeatsRows))
 	d.now = d.now.Add(pick(f.Rand, time.Minute, 3*time.Hour, 3*time.Hour))
 	if f.IntN(3) == 0 {
 		f.shape = f.IntN(len(loadShapes))
@@ -163,6 +171,7 @@ func (f *reloadedFolder) load() {
 	for changes := pick(f.Rand, 0, 0, 1, 2); ; changes-- {
 		if f.IntN(2) == 0 {
 			f.cycle()
+			f.keepHouse()
 		}
 		if changes == 0 {
 			return
@@ -200,6 +209,7 @@ func (f *reloadedFolder) writeChanges() {
 		f.Must(err)
 		written.ids = append(written.ids, id, before)
 	}
+	written.hasTimeOfDMS = f.uploadLag == 0
 	written.name = written.written.Format(f.dateFolders) + written.name
 	written.written, d.now = written.written.Add(f.uploadLag), d.now.Add(f.uploadLag)
 	f.write(written)
@@ -213,12 +223,63 @@ func (f *reloadedFolder) write(file *writtenFile) {
 }
 
 func (f *reloadedFolder) remove(who string, matches func(*writtenFile) bool) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(f.listed)), func(name string) bool { return !matches(f.listed[name]) })
-	for _, name := range names {
-		delete(f.listed, name)
+	for _, files := range []map[string]*writtenFile{f.listed, f.archive} {
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			if matches(files[name]) {
+				delete(files, name)
+				f.removes(name)
+				f.story = append(f.story, fmt.Sprint(who, " removes ", name))
+			}
+		}
 	}
-	f.removes(names...)
-	f.story = append(f.story, fmt.Sprint(who, " removes ", names))
+}
+
+// keepHouse may do something that must not change the table. It follows a cycle, and ends with one.
+func (f *reloadedFolder) keepHouse() {
+	d := f.task
+	files := slices.SortedFunc(maps.Values(f.listed), func(a, b *writtenFile) int { return a.written.Compare(b.written) })
+	hasOldFiles := slices.ContainsFunc(files, func(file *writtenFile) bool { return file.load < d.loads })
+	if !f.isKept || hasOldFiles {
+		return
+	}
+	d.now = d.now.Add(pick(f.Rand, time.Minute, 2*time.Hour))
+	at := d.now
+	f.In.Now = func() time.Time { return at }
+	d.now = d.now.Add(time.Minute)
+	isCopy, keepsParts, isCompressed := f.IntN(3) == 0, f.IntN(2) == 0, f.IntN(2) == 0 && d.ending == "csv"
+	if !slices.ContainsFunc(files, func(file *writtenFile) bool { return len(file.rows) > 0 }) {
+		isCopy = false // only its time shows that a load without rows is new
+	}
+	if isCopy {
+		d.now = d.now.Add(time.Hour) // an earlier load would look like the rest of the copy
+	}
+	for _, file := range files {
+		name, body := "archive/"+file.name, file.body
+		switch {
+		case isCopy:
+			name, file.written, file.hasTimeOfDMS = file.name, at, false
+		case keepsParts && file.layout != "":
+			continue
+		case isCompressed:
+			name, body = name+".gz", gzipOf(body)
+		}
+		f.put("data/"+name, body)
+		f.story = append(f.story, fmt.Sprint("a person writes ", name, at.Format(" Jan 2 15:04")))
+		if !isCopy {
+			f.removes(file.name)
+			delete(f.listed, file.name)
+			f.archive[name] = file
+		}
+	}
+	f.cycle()
+}
+
+func gzipOf(body []byte) []byte {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, _ = w.Write(body) // a buffer does not fail
+	_ = w.Close()
+	return packed.Bytes()
 }
 
 // cycle runs one, perhaps after one that is killed, and checks the table.
@@ -277,8 +338,8 @@ func (f *reloadedFolder) hiddenKeys() map[int]bool {
 	hidden := make(map[int]bool)
 	for _, old := range seen {
 		isBetrayed := slices.ContainsFunc(seen, func(witness *writtenFile) bool {
-			return witness.load >= old.load && !wasRemovedEarly(witness, seen) && slices.ContainsFunc(seen, func(part *writtenFile) bool {
-				isNoNewer := !old.written.After(witness.written) && witness.lastSeenIn >= part.seenIn
+			return witness.load >= old.load && !f.seemsOfEarlierLoad(witness, seen) && slices.ContainsFunc(seen, func(part *writtenFile) bool {
+				isNoNewer := !old.written.After(witness.written) && min(old.lastSeenIn, witness.lastSeenIn) >= part.seenIn
 				wasReadBefore := old.seenIn < part.seenIn
 				return (isNoNewer && continuesOlderSeries(witness, part)) || ((isNoNewer || wasReadBefore) && f.showsNewLoad(part, witness, seen))
 			})
@@ -300,6 +361,14 @@ func (f *reloadedFolder) hiddenKeys() map[int]bool {
 func wasRemovedEarly(part *writtenFile, seen []*writtenFile) bool {
 	return slices.ContainsFunc(seen, func(later *writtenFile) bool {
 		return later.load == part.load && later.layout != "" && later.seenIn > part.lastSeenIn
+	})
+}
+
+// seemsOfEarlierLoad reports whether a cycle saw a part before anything showed that its load had begun, or has missed it afterwards.
+func (f *reloadedFolder) seemsOfEarlierLoad(part *writtenFile, seen []*writtenFile) bool {
+	return wasRemovedEarly(part, seen) || slices.ContainsFunc(seen, func(later *writtenFile) bool {
+		overwrites := func(older *writtenFile) bool { return older.name == later.name && f.showsNewLoad(later, older, seen) }
+		return later.load == part.load && later.seenIn > part.seenIn && slices.ContainsFunc(seen, overwrites)
 	})
 }
 
@@ -328,7 +397,7 @@ func (f *reloadedFolder) showsNewLoad(part, older *writtenFile, seen []*writtenF
 	case part.part != 1, looksMoved:
 		return false
 	case older.layout == "":
-		return !looksTouched && (isClearlyOlder || f.uploadLag == 0)
+		return !looksTouched && (isClearlyOlder || older.hasTimeOfDMS)
 	}
 	isNested := older.part == 1 && (isAbove(folder, olderFolder) || isAbove(olderFolder, folder))
 	return older.layout != part.layout && (folder == olderFolder || isNested)
@@ -340,18 +409,27 @@ func continuesOlderSeries(part, first *writtenFile) bool {
 	return isOfSeries && first.part == 1 && part.part > 1 && first.written.Sub(part.written) > time.Hour
 }
 
-// checkRemedy removes the old files, and resyncs the topic.
+// checkRemedy resyncs the topic, before and after it removes the old files.
 func (f *reloadedFolder) checkRemedy() {
 	if f.isTidied {
 		return
 	}
+	if len(f.wrongKeys(f.outcome("n").rows)) == 0 && f.IntN(2) == 0 {
+		if o, err := f.resync(""); err == nil && len(o.doubts) == 0 && len(f.wrongKeys(o.rows)) > 0 {
+			f.fail("a resync has broken the table")
+		}
+	}
 	f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
-	_, err := f.Try(f.Context(), pipeline.Env{Resync: "t", Missing: resync.Delete})
+	if o, err := f.resync(resync.Delete); err != nil || len(o.doubts) > 0 || len(f.wrongKeys(o.rows)) > 0 {
+		f.fail("the remedy does not work")
+	}
+}
+
+func (f *reloadedFolder) resync(missing resync.Missing) (outcome, error) {
+	_, err := f.Try(f.Context(), pipeline.Env{Resync: "t", Missing: missing})
 	f.Must(err)
 	err = f.world.cycle()
 	o := f.outcome("n")
 	f.story = append(f.story, fmt.Sprintf("a resync gives %s %s %q %v", o.rows, o.doubts, o.reasons, err))
-	if err != nil || len(o.doubts) > 0 || len(f.wrongKeys(o.rows)) > 0 {
-		f.fail("the remedy does not work")
-	}
+	return o, err
 }

@@ -1,11 +1,13 @@
 package cuts_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -143,9 +145,11 @@ func TestOldFilesOfDMSGiveTheSameResultInAnyCut(t *testing.T) {
 			[]string{"9 SEGMENT1_LOAD00000001.csv 1,1", "9 SEGMENT2_LOAD00000001.csv 2,2", "8 C U,1,5", "1 SEGMENT1_LOAD00000001.csv 1,10"}, "1=10 2=2", late,
 		},
 		"a first part with the same rows": {[]string{"9 LOAD00000001.csv 1,1", "9 LOAD00000002.csv 2,2", "1 LOAD00000001.csv 1,1"}, "1=1 2=2", late},
-		"segments with one count": {
-			[]string{"9 SEGMENT1_LOAD00000001.csv 1,1", "9 SEGMENT2_LOAD00000002.csv 2,2", "1 SEGMENT1_LOAD00000001.csv 1,10"}, "1=10 2=2", late,
+		"a longer part in another folder": {
+			[]string{"9 p1/LOAD00000001.csv 1,1", "9 p2/LOAD00000001.csv 3,3", "clear", "1 LOAD00000001.csv 1,1 2,2"}, "1=1 2=2", nil,
 		},
+		"changes in an archive": {[]string{"9 archive/C U,1,5", "1 LOAD00000001.csv 1,10"}, "1=5", late},
+		"a load in a subfolder": {[]string{"9 run1/LOAD00000001.csv 2,2", "8 run1/C U,2,5", "1 LOAD00000001.csv 1,10"}, "1=10 2=5", late},
 		"a part that looks moved": {
 			[]string{"9 LOAD00000001.csv 1,1", "9 LOAD00000002.csv 2,2", "clear", "2 p1/LOAD00000001.csv 1,10", "1 p1/LOAD00000002.csv 2,2"}, "1=10 2=2", nil,
 		},
@@ -182,6 +186,54 @@ func (w *world) writesStep(step string) string {
 	}
 	w.put("data/"+name, []byte(header+"\n"+strings.Join(words[2:], "\n")+"\n"))
 	return name
+}
+
+// runs writes the files of some steps, and runs a cycle.
+func (w *world) runs(steps ...string) (names []string, _ error) {
+	for _, step := range steps {
+		names = append(names, w.writesStep(step))
+	}
+	return names, w.cycle()
+}
+
+func TestALoadThatBeginsWithAnUnchangedSegmentEndsItsDoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 LOAD_1_00000001.csv 1,1", "9 LOAD_2_00000001.csv 2,2", "8 C U,2,5")
+	w.Must(err)
+	w.removes(names...)
+	_, err = w.runs("2 LOAD_1_00000001.csv 1,1")
+	w.Must(err)
+	w.has("n", "1=1 2=5", manifest.DoubtInput)
+	_, err = w.runs("1 LOAD_2_00000001.csv 2,20")
+	w.Must(err)
+	w.has("n", "1=1 2=20")
+}
+
+func TestALoadOfOnePartitionedShardIsRefused(t *testing.T) {
+	for _, isTidied := range []bool{true, false} {
+		t.Run(fmt.Sprint(isTidied), func(t *testing.T) {
+			w := newWorld(t, dmsOptions)
+			names, err := w.runs("9 s1/p1/LOAD00000001.csv 1,1", "8 s1/C U,1,5", "9 s2/p1/LOAD00000001.csv 2,2", "8 s2/C U,2,6")
+			w.Must(err)
+			if !isTidied {
+				names = names[:2]
+			}
+			w.removes(names...)
+			_, err = w.runs("1 s1/p1/LOAD00000001.csv 1,10")
+			w.Equal("is refused", errors.Is(err, ingest.ErrDeletes), true)
+			w.has("n", "1=5 2=6")
+		})
+	}
+}
+
+func TestATruncateOfOneShardIsADoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 us/LOAD00000001.csv 1,1", "8 us/C U,1,5", "9 eu/LOAD00000001.csv 2,2", "7 eu/C U,2,6")
+	w.Must(err)
+	w.removes(names[:2]...)
+	_, err = w.runs("1 us/C I,3,3")
+	w.Must(err)
+	w.has("n", "1=5 2=6 3=3", manifest.DoubtEmptiedFolder)
 }
 
 func TestASegmentFromBeforeChangesThatAreGoneIsADoubt(t *testing.T) {
