@@ -72,12 +72,14 @@ type plannedFile struct {
 
 	Precedes   []byte          `json:"precedes,omitempty"` // the name of that file
 	OrderDoubt *manifest.Doubt `json:"order_doubt,omitempty"`
+	IsTouched  bool            `json:"touched,omitzero"`
 	IsLeftOver bool            `json:"left_over,omitzero"`
 }
 
 func plannedOf(s *step) plannedFile {
 	f := s.file
-	p := plannedFile{ID: []byte(f.ID), Depth: f.Depth, Size: f.Size, Stamp: f.stamp, Changed: f.changed, IsLeftOver: s.IsLeftOver}
+	p := plannedFile{ID: []byte(f.ID), Depth: f.Depth, Size: f.Size, Stamp: f.stamp, Changed: f.changed}
+	p.IsTouched, p.IsLeftOver = s.IsTouched, s.IsLeftOver
 	if f.Name != f.ID {
 		p.Name = []byte(f.Name)
 	}

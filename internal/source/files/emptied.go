@@ -44,8 +44,6 @@ func (p *planner) findEmptiedTable(pending []*step) (*File, error) {
 		return nil, nil
 	case len(changes) == len(p.listing):
 		return changes[0], nil
-	case p.inv.isIntact:
-		return nil, nil
 	}
 
 	// The source may have several shards.
@@ -66,14 +64,14 @@ func (p *planner) findEmptiedTable(pending []*step) (*File, error) {
 	if err := p.takeFullInventory(); err != nil {
 		return nil, err
 	}
-	hadLoad := make(map[string]bool)
+	hadFiles := make(map[string]bool)
 	for _, d := range p.full.deliveries {
 		for folder := range foldersOf(d.first.home()) {
-			hadLoad[folder] = hadLoad[folder] || (d.matters() && d.first.isFullLoad() && !d.isListed())
+			hadFiles[folder] = hadFiles[folder] || (d.matters() && d.first.isOfDMS() && !d.isListed())
 		}
 	}
 	for _, f := range changes {
-		if hadLoad[p.folder.standIn(f.resolved).homeWithoutDate()] {
+		if hadFiles[p.folder.standIn(f.resolved).homeWithoutDate()] {
 			return f, nil
 		}
 	}

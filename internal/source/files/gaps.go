@@ -238,6 +238,10 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 		if i := slices.IndexFunc(g.listing, wasMoved); i >= 0 {
 			return "the time that " + g.listing[i].Name + " had before it was moved", true
 		}
+		wasTouched := func(f *File) bool { return g.known.listed[f] != nil && g.known.listed[f].IsTouched }
+		if i := slices.IndexFunc(g.listing, wasTouched); i >= 0 {
+			return "the time that " + g.listing[i].Name + " had before it was written again", true
+		}
 		return lost, lost != ""
 	}
 

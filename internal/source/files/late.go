@@ -49,7 +49,7 @@ func (c *orderChecker) findLate(steps []step) {
 			name := c.folder.firstName(s.file, s.note)
 			byName[name], names = s, append(names, name)
 		}
-		if last == nil && s.isBegun() && s.note == (note{IsTouched: s.IsTouched}) {
+		if last == nil && s.isBegun() && s.keepsItsPlace() {
 			last = s.file
 		}
 	}

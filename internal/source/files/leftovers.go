@@ -32,16 +32,12 @@ func (p *planner) findLeftOvers(pending []*step) error {
 	notes, isPending := make(map[*File]note), make(map[*File]bool)
 	for i := range p.steps {
 		s := &p.steps[i]
-		if s.action == addFile && resynced[s.file].IsTouched {
-			s.IsTouched = true
+		if n := resynced[s.file]; s.action == addFile && (n.IsTouched || n.From != "") && s.file.isFullLoad() {
+			s.IsTouched = true // for the next resync
 		}
 		notes[s.file], isPending[s.file] = cmp.Or(resynced[s.file], s.note), s.action == addFile || s.action == reloadFile
 	}
-	tables, folders := make(map[string][]*File), tableFolders(files)
-	for _, f := range files {
-		tables[folders[f]] = append(tables[folders[f]], f)
-	}
-	for _, table := range tables {
+	for _, table := range p.byTable(files, notes) {
 		order := newLoadOrder(table, notes, p.fileOrder == source.ByName)
 		breaches := order.breaches()
 		for f, left := range breaches {
@@ -53,7 +49,35 @@ func (p *planner) findLeftOvers(pending []*step) error {
 		}
 		maps.Copy(p.leftOvers, order.withOlder(breaches))
 	}
-	return nil
+
+	// A load that the topic has read may have been touched or moved, which only the full inventory knows.
+	needsNotes := slices.ContainsFunc(pending, func(s *step) bool {
+		left, isLeftOver := p.leftOvers[s.file]
+		return isLeftOver && !left.isNews
+	})
+	if p.full != nil || !needsNotes {
+		return nil
+	}
+	if err := p.takeFullInventory(); err != nil {
+		return err
+	}
+	return p.findLeftOvers(pending)
+}
+
+// byTable groups files of DMS by the folders of their tables. A file that was moved within the source stays in its table.
+func (p *planner) byTable(files []*File, notes map[*File]note) map[string][]*File {
+	names := make([]*File, len(files))
+	for i, f := range files {
+		names[i] = p.folder.firstName(f, notes[f])
+		if !p.folder.contains(names[i]) || !names[i].isOfDMS() {
+			names[i] = p.folder.standIn(f.resolved)
+		}
+	}
+	tables, folders := make(map[string][]*File), tableFolders(names)
+	for i, f := range files {
+		tables[folders[names[i]]] = append(tables[folders[names[i]]], f)
+	}
+	return tables
 }
 
 // notesOfResyncedTopic returns what the topic of a resync or an audit knows of those files that it has read as they are now. It has
@@ -142,7 +166,7 @@ func (p *planner) markOldPart(s *step, left leftOver) {
 		return
 	}
 	k := p.full.listed[s.file]
-	if k == nil || k.IsSuperseded || k.cursor.Lines == 0 {
+	if k == nil || k.IsSuperseded || (k.cursor.Lines == 0 && !left.hasOtherLayout(s.file)) {
 		return
 	}
 	s.IsLeftOver, p.replacesOldParts = true, false

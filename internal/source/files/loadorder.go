@@ -47,6 +47,11 @@ func (left leftOver) uncertain() leftOver {
 	return left
 }
 
+// hasOtherLayout reports whether a part breaks rule 1. Even without rows, it then shows that the parts beside it may be old.
+func (left leftOver) hasOtherLayout(part *File) bool {
+	return left.load != nil && hasOtherLayout(part, left.load)
+}
+
 // doubt returns that of a file whose rows count although it is left over.
 func (left leftOver) doubt(f *File) manifest.Doubt {
 	if f.isChangeFile() {

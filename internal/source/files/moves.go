@@ -45,19 +45,23 @@ type match struct {
 type moveFinder struct {
 	*planner
 	byFirstLine map[manifest.Fingerprint][]*knownPath
+	emptyParts  map[string][]*knownPath // by placeOfPart; as a new file, such a part would be a load that empties the table
 	vanished    map[*delivery]bool
 }
 
 // planMoves finds the moved files among the pending ones, and adds their new paths to the full inventory.
 func (p *planner) planMoves(pending []*step) error {
-	finder := moveFinder{p, make(map[manifest.Fingerprint][]*knownPath), make(map[*delivery]bool)}
+	finder := moveFinder{p, make(map[manifest.Fingerprint][]*knownPath), make(map[string][]*knownPath), make(map[*delivery]bool)}
 	for _, d := range p.full.deliveries {
 		k := d.furthest()
-		isEmptyPart := k.hadNoRows() && d.first.isFullLoad() // as a new file, it would be a load that empties the table
-		if k.cursor.First.Line == 0 && !isEmptyPart {
+		switch {
+		case k.cursor.First.Line > 0:
+			finder.byFirstLine[k.cursor.First] = append(finder.byFirstLine[k.cursor.First], k)
+		case k.hadNoRows() && d.first.isFullLoad():
+			finder.emptyParts[placeOfPart(d.first)] = append(finder.emptyParts[placeOfPart(d.first)], k)
+		default:
 			continue
 		}
-		finder.byFirstLine[k.cursor.First] = append(finder.byFirstLine[k.cursor.First], k)
 		if d.hasVanished(p.probe) {
 			finder.vanished[d] = true
 		}
@@ -81,12 +85,18 @@ func (p *planner) planMoves(pending []*step) error {
 	return nil
 }
 
+// placeOfPart returns the path of a part without its labels and endings.
+func placeOfPart(f *File) string {
+	folders, _ := path.Split(routeOf(f).rest)
+	return folders + f.partName()
+}
+
 // mayBeMoved reports whether a file is worth comparing with the known ones.
 func (m moveFinder) mayBeMoved(f *File) bool {
 	k := m.full.listed[f]
-	isNew := k == nil || (k.IsSuperseded && f.isFullLoad() && routeOf(f).isArchived) // each load has the same names
+	isNew := k == nil || (k.IsSuperseded && f.isFullLoad() && (routeOf(f).isArchived || k.From != "")) // each load has the same names
 	mayBeCopy := routeOf(f).labels != "" || slices.ContainsFunc(strings.Split(f.folder(), "/"), isArchive)
-	return isNew && f.stream == nil && len(m.byFirstLine) > 0 && (len(m.vanished) > 0 || mayBeCopy)
+	return isNew && f.stream == nil && len(m.byFirstLine)+len(m.emptyParts) > 0 && (len(m.vanished) > 0 || mayBeCopy)
 }
 
 // recognize compares a new file with the known ones that have its first line. contents is the file, or its prefetched copy.
@@ -101,11 +111,15 @@ func (m moveFinder) recognize(s *step, contents *File, isNext bool) (best match,
 	}
 	err := m.probe.tally(contents, func(lines *cursor.Tally) error {
 		first, err := lines.First()
-		if err != nil && (err != io.EOF || !at.isFullLoad()) {
+		known := m.byFirstLine[first]
+		if err == io.EOF && at.isFullLoad() {
+			known, err = m.emptyParts[placeOfPart(at)], nil
+		}
+		if err != nil {
 			return err
 		}
 		var possible []match
-		for _, k := range m.byFirstLine[first] {
+		for _, k := range known {
 			if r := m.relationOf(s, at, k, isNext); r != deliveredAgain {
 				possible = append(possible, match{k, r})
 				lines.Expect(k.cursor)
@@ -139,9 +153,9 @@ func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) rel
 			return maybeMoved
 		}
 		return deliveredAgain
-	case was.isFullLoad() && at.isFullLoad() && (was.partName() != at.partName() || isLongerPart(s.file, k)):
+	case was.isFullLoad() && at.isFullLoad() && m.hasKeys && isOfNewLoad(s.file, was, at, k):
 		return deliveredAgain // DMS has divided a new load in another way
-	case k.cursor.Lines == 0 && !keepsTime && !isFiledAway(was, at):
+	case k.cursor.Lines == 0 && !keepsTime && !isFiledAway(was, at) && at.Depth <= was.Depth:
 		return deliveredAgain // all parts without rows are equal
 	case keepsName(was, at) && isFiledAway(was, at):
 		return moved // or copied, which in a bucket is the first half of a move
@@ -155,9 +169,11 @@ func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) rel
 	return maybeMoved
 }
 
-// isLongerPart reports whether a part has more bytes than a complete one that the topic has read, and the same format.
-func isLongerPart(part *File, k *knownPath) bool {
-	return k.state.Last.Line > 0 && part.Size > k.state.Last.Line && part.Base() == path.Base(k.id)
+// isOfNewLoad reports whether a part that begins with the rows of a known one has another number or segment, or more rows in a folder that
+// DMS may have chosen. was and at are the stand-ins for the two.
+func isOfNewLoad(part, was, at *File, k *knownPath) bool {
+	isLonger := k.state.Last.Line > 0 && part.Size > k.state.Last.Line && part.Base() == path.Base(k.id)
+	return was.partName() != at.partName() || (isLonger && !isFiledAway(was, at))
 }
 
 // adopt makes a step take its file for a known one. Unless the file has grown, it need not be read again.

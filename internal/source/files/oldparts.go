@@ -68,7 +68,7 @@ func (l listedLoad) doubtOldFiles(r *reload) {
 	for _, s := range r.parts {
 		left, isLeftOver := l.leftOvers[s.file]
 		switch {
-		case l.isHarmless(s):
+		case l.isHarmless(s) && !left.hasOtherLayout(s.file):
 		case isLeftOver:
 			r.older[s.file] = left
 		case l.wasLeftOver(s) && l.states[s] == partUntouched:

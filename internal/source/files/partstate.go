@@ -116,11 +116,24 @@ func (l listedLoad) wasTouched(s *step) bool {
 	return k != nil && k.IsTouched
 }
 
-// addEarlierTouches counts the parts that an earlier cycle took for touched as written again, if the load goes on with other rows. A new
+// addEarlierTouches counts the parts that an earlier cycle took for touched as written again, if a part with other rows soon follows. A new
 // load can begin with parts whose rows have not changed. It cannot if changes came since, or if the touch included a part that differs now.
 func (l listedLoad) addEarlierTouches() {
-	differs := func(s *step) bool { return l.states[s].hasOtherRows() }
-	if !slices.ContainsFunc(l.parts, differs) || slices.ContainsFunc(l.parts, func(s *step) bool { return differs(s) && l.wasTouched(s) }) {
+	var differing *File
+	beginsTouched := make(map[string]bool) // by series
+	for _, s := range l.parts {
+		if s.file.isFirstPart() {
+			beginsTouched[s.file.loadSeries()] = l.isTouched(s)
+		}
+		if !l.states[s].hasOtherRows() {
+			continue
+		}
+		if l.wasTouched(s) {
+			return
+		}
+		differing = newer(differing, s.file)
+	}
+	if differing == nil {
 		return
 	}
 	var lastChange time.Time
@@ -130,7 +143,8 @@ func (l listedLoad) addEarlierTouches() {
 		}
 	}
 	for _, s := range l.parts {
-		if l.isTouched(s) && s.file.modified.After(lastChange) {
+		isRecent := s.file.modified.After(lastChange) && differing.modified.Sub(s.file.modified) <= copyTime
+		if isRecent && l.isTouched(s) && beginsTouched[s.file.loadSeries()] {
 			l.states[s] = partRewritten
 		}
 	}

@@ -360,10 +360,18 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 	return true, nil
 }
 
-// takeFullInventory sets p.full, unless the plan has it already.
+// takeFullInventory sets p.full, unless the plan has it already. It gives the steps the notes that the summary does not keep.
 func (p *planner) takeFullInventory() (err error) {
-	if p.full == nil {
-		p.full, err = takeFullInventory(p.set, p.inv.stored, p.folder, p.listing)
+	if p.full != nil {
+		return nil
 	}
-	return err
+	if p.full, err = takeFullInventory(p.set, p.inv.stored, p.folder, p.listing); err != nil || !p.inv.isIntact {
+		return err
+	}
+	for i, f := range p.listing[:p.inv.summary.Count] {
+		if k := p.full.listed[f]; k != nil {
+			p.steps[i].note = k.note
+		}
+	}
+	return nil
 }

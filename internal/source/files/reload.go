@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,7 +155,7 @@ func (l listedLoad) decide() *reload {
 	// A part has more rows, although DMS had finished it, since changes or further parts came after it.
 	grewAfterItsLoad := has(partGrown) && (hasChanges || (beginsAnew && oldParts > 1))
 	// The parts have new paths, and the topic has had a load before: with its changes, or in another layout.
-	isSecondLoad := (isAllNew && oldParts > 0 && hasChanges) || l.hadOtherLayout()
+	isSecondLoad := (isAllNew && oldParts > 0 && hasChanges) || l.hadOtherLayout(filedAway)
 	// The load has no rows, like the one before it, so only its time shows that it is new.
 	isEmptyAgain := slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] == partNew && l.wasWholeLoad(s.file) })
 	// The folder was cleared for the load, and the topic has rows of the files that are gone, or a doubt about them.
@@ -215,28 +216,38 @@ func (l listedLoad) decide() *reload {
 	return r
 }
 
-// findFiledAway returns the parts that a person has moved out of the way of a new load. A part that seems to have moved to the depth of
-// that load may also be one of its own, with the rows of an old part. It is none if the load has a part at its earlier path.
+// findFiledAway returns the parts that a person has moved out of the way of a new load. A moved part can also belong to that load: if it
+// was moved together with the new parts, or if it only has the rows of an old part and lies beside the new partitions.
 func (l listedLoad) findFiledAway() map[*step]bool {
-	newDepths, newPaths := make(map[int]bool), make(map[string]bool)
+	newDepths, newLayouts := make(map[int]bool), make(map[string]string) // the layouts are by folder
 	for _, s := range l.parts {
 		if l.states[s] != partUntouched {
-			newDepths[s.file.Depth], newPaths[s.id] = true, true
+			newDepths[s.file.Depth], newLayouts[l.folder.standIn(s.file.resolved).folder()] = true, s.file.layout()
 		}
 	}
 	found := make(map[*step]bool)
 	for _, s := range l.parts {
-		wasMoved := s.From != "" && (!newDepths[s.file.Depth] || newPaths[s.From] || isFiledAway(l.folder.standIn(s.From), s.file))
-		found[s] = l.states[s] == partUntouched && (routeOf(s.file).isArchived || wasMoved)
+		switch {
+		case l.states[s] != partUntouched:
+		case routeOf(s.file).isArchived:
+			found[s] = true
+		case s.From != "":
+			was, now := l.folder.standIn(s.From), l.folder.standIn(s.file.resolved)
+			isBesideNewParts := newLayouts[now.folder()] == now.layout()
+			mayBePartition := newDepths[s.file.Depth] && !isFiledAway(was, now)
+			found[s] = newLayouts[was.folder()] != "" || !(isBesideNewParts || mayBePartition)
+		}
 	}
 	return found
 }
 
 // hadOtherLayout reports whether the topic has rows of a part that cannot be of the same load as a first part that it has not read. If the
-// two are in different folders, the old one must be gone: otherwise the new one may be a copy, or of another table.
-func (l listedLoad) hadOtherLayout() bool {
+// two are in different folders, the old one must be gone or filed away: otherwise the new one may be a copy, or of another table.
+func (l listedLoad) hadOtherLayout(filedAway map[*step]bool) bool {
 	var files []*File
+	stays := make(map[*File]bool)
 	for _, s := range l.parts {
+		stays[s.file] = !filedAway[s]
 		if s.file.isFirstPart() && l.states[s] == partNew && !routeOf(s.file).isArchived {
 			files = append(files, l.folder.standIn(s.file.resolved))
 		}
@@ -246,7 +257,7 @@ func (l listedLoad) hadOtherLayout() bool {
 		if !d.matters() || !d.first.isFullLoad() || d.isLeftOver() {
 			return false
 		}
-		isInPlace := slices.ContainsFunc(d.paths, func(k *knownPath) bool { return k.listed != nil && k.From == "" })
+		isInPlace := slices.ContainsFunc(d.paths, func(k *knownPath) bool { return stays[k.listed] })
 		return slices.ContainsFunc(firsts.inOtherLayout(d.first), func(first *File) bool { return !isInPlace || first.home() == d.first.home() })
 	})
 }
@@ -333,12 +344,18 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 	}
 	var known []*File
 	for _, d := range l.full.deliveries {
-		if d.matters() && d.first.isOfDMS() {
+		if d.first.isOfDMS() {
 			known = append(known, d.first)
 		}
 	}
 	tables := tableFolders(known)
 	others := make(map[string]bool) // folders of other loads, and of their tables
+	// Changes in a folder without a load are those of the new load, unless that has its own.
+	if slices.ContainsFunc(known, func(f *File) bool { return f.isChangeFile() && reloaded[tables[f]] }) {
+		for _, table := range tables {
+			others[table] = !reloaded[table]
+		}
+	}
 	for _, d := range l.full.deliveries {
 		if !d.matters() || !d.first.isFullLoad() {
 			continue
@@ -366,11 +383,10 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 func (p *planner) addReload(r *reload) {
 	for _, s := range r.parts {
 		s.action, s.wasRead, s.isUpToDate = reloadFile, true, true
+		k := cmp.Or(p.full.listed[s.file], new(knownPath))
 		_, isOlder := r.older[s.file]
-		s.note = note{From: s.From, IsLeftOver: isOlder}
-		if k := p.full.listed[s.file]; k != nil {
-			k.note = note{From: k.From, IsLeftOver: isOlder}
-		}
+		s.note = note{From: k.From, IsTouched: k.IsTouched && !r.isNew, IsLeftOver: isOlder}
+		k.note = s.note
 		r.states = append(r.states, s.state(p.set, s.file))
 		p.partlyRead.remove(s.id)
 	}

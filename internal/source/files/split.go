@@ -110,7 +110,7 @@ func (t *target) executionOf(ctx context.Context, what *fileSplit) (*execution, 
 	}
 	for i, planned := range what.Files {
 		s := &p.steps[i]
-		s.IsLeftOver = planned.IsLeftOver
+		s.IsTouched, s.IsLeftOver = planned.IsTouched, planned.IsLeftOver
 		if planned.Precedes != nil {
 			s.precedes = &File{Name: string(planned.Precedes)}
 		}

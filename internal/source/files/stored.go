@@ -90,7 +90,7 @@ type note struct {
 	From         string `json:"from,omitempty"`      // the path under which the file was first read, if it was moved since
 	IsEmpty      bool   `json:"empty,omitzero"`      // it has no records
 	IsSuperseded bool   `json:"superseded,omitzero"` // a later full load has replaced its rows
-	IsTouched    bool   `json:"touched,omitzero"`    // it is a part of a full load, and was written again with the same rows
+	IsTouched    bool   `json:"touched,omitzero"`    // it is a part of a full load, and has got a new time but kept its rows
 	IsLeftOver   bool   `json:"left_over,omitzero"`  // it seems older than the full load that it was added after, and the user was told to remove it
 }
 
@@ -98,6 +98,9 @@ func noteOf(state manifest.Source) (n note) {
 	_ = json.Unmarshal([]byte(state.Origin), &n) // most files have none
 	return n
 }
+
+// keepsItsPlace reports whether a file has rows that count, at the place of its path in the order.
+func (n note) keepsItsPlace() bool { return n == note{IsTouched: n.IsTouched} }
 
 func (n note) String() string {
 	if n == (note{}) {

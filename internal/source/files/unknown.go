@@ -159,7 +159,7 @@ func firstOfOneWriter(open []misorder) *misorder {
 }
 
 // readSince returns the listed files that the topic has read, and that were written after one of some new files. The time of a
-// file that was moved says nothing.
+// file that was moved or touched says nothing.
 func readSince(files []*File, all []step) (read []*File) {
 	oldest := slices.MinFunc(files, compareTimes)
 	for i := range all {

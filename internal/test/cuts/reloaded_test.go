@@ -102,6 +102,7 @@ type reloadedFolder struct {
 	task  *dmsTask
 	shape int
 
+	archiveName  string
 	dateFolders  string // a layout of time
 	uploadLag    time.Duration
 	clearsOneIn  int  // of so many loads; 0 for none
@@ -124,7 +125,7 @@ func newReloadedFolder(w *world) *reloadedFolder {
 		world: w, listed: make(map[string]*writtenFile), archive: make(map[string]*writtenFile), shape: r.IntN(len(loadShapes)),
 		task:        &dmsTask{Rand: r, now: time.Now().Add(-30 * 24 * time.Hour).UTC(), ending: pick(r, "csv", "parquet"), listed: make(map[string]int)},
 		dateFolders: pick(r, "", "", "2006/01/02/", "20060102/"), uploadLag: pick(r, 0, 0, 10*time.Minute), clearsOneIn: pick(r, 0, 1, 1, 2),
-		isTidied: r.IntN(4) == 0, isKept: r.IntN(3) == 0, repeatsRows: r.IntN(3) == 0, cyclesInLoad: r.IntN(2) == 0,
+		archiveName: pick(r, "archive/", "archive/", "kept/"), isTidied: r.IntN(4) == 0, isKept: r.IntN(3) == 0, repeatsRows: r.IntN(3) == 0, cyclesInLoad: r.IntN(2) == 0,
 	}
 	f.wasEasy = !f.isTidied && !f.cyclesInLoad
 	return f
@@ -254,7 +255,7 @@ func (f *reloadedFolder) keepHouse() {
 		d.now = d.now.Add(time.Hour) // an earlier load would look like the rest of the copy
 	}
 	for _, file := range files {
-		name, body := "archive/"+file.name, file.body
+		name, body := f.archiveName+file.name, file.body
 		switch {
 		case isCopy:
 			name, file.written, file.hasTimeOfDMS = file.name, at, false
@@ -340,7 +341,9 @@ func (f *reloadedFolder) hiddenKeys() map[int]bool {
 		isBetrayed := slices.ContainsFunc(seen, func(witness *writtenFile) bool {
 			return witness.load >= old.load && !f.seemsOfEarlierLoad(witness, seen) && slices.ContainsFunc(seen, func(part *writtenFile) bool {
 				isNoNewer := !old.written.After(witness.written) && min(old.lastSeenIn, witness.lastSeenIn) >= part.seenIn
-				wasReadBefore := old.seenIn < part.seenIn
+				wasReadBefore := !slices.ContainsFunc(seen, func(later *writtenFile) bool {
+					return later.load > witness.load && later.seenIn <= old.seenIn
+				})
 				return (isNoNewer && continuesOlderSeries(witness, part)) || ((isNoNewer || wasReadBefore) && f.showsNewLoad(part, witness, seen))
 			})
 		})

@@ -201,7 +201,7 @@ func TestALoadThatBeginsWithAnUnchangedSegmentEndsItsDoubt(t *testing.T) {
 	names, err := w.runs("9 LOAD_1_00000001.csv 1,1", "9 LOAD_2_00000001.csv 2,2", "8 C U,2,5")
 	w.Must(err)
 	w.removes(names...)
-	_, err = w.runs("2 LOAD_1_00000001.csv 1,1")
+	_, err = w.runs("1.5 LOAD_1_00000001.csv 1,1")
 	w.Must(err)
 	w.has("n", "1=1 2=5", manifest.DoubtInput)
 	_, err = w.runs("1 LOAD_2_00000001.csv 2,20")
@@ -226,14 +226,47 @@ func TestALoadOfOnePartitionedShardIsRefused(t *testing.T) {
 	}
 }
 
+func TestALoadOfOneShardKeepsAShardThatHasOnlyChanges(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 eu/LOAD00000001.csv 1,1", "8 eu/C U,1,5", "7 us/C I,2,6")
+	w.Must(err)
+	w.removes(names...)
+	_, err = w.runs("1 eu/LOAD00000001.csv 1,10")
+	w.Equal("is refused", errors.Is(err, ingest.ErrDeletes), true)
+	w.has("n", "1=5 2=6")
+}
+
+func TestASegmentThatWasMovedWithAnUnreadOneStillCounts(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 SEGMENT1_LOAD00000001.csv 1,1")
+	w.Must(err)
+	w.removes(names...)
+	_, err = w.runs("1 initial/SEGMENT1_LOAD00000001.csv 1,1", "1 initial/SEGMENT2_LOAD00000001.csv 2,2")
+	w.Must(err)
+	w.has("n", "1=1 2=2")
+}
+
+func TestAPartThatWasTouchedLongAgoIsNoPartOfANewLoad(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	for _, steps := range [][]string{
+		{"90 p1/LOAD00000001.csv 1,1"}, {"60 p1/LOAD00000001.csv 1,1", "60 p2/LOAD00000001.csv 2,2"}, {"1 p2/LOAD00000001.csv 2,20"},
+	} {
+		_, err := w.runs(steps...)
+		w.Must(err)
+	}
+	w.has("n", "1=1 2=20", manifest.DoubtLateFile)
+}
+
 func TestATruncateOfOneShardIsADoubt(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	names, err := w.runs("9 us/LOAD00000001.csv 1,1", "8 us/C U,1,5", "9 eu/LOAD00000001.csv 2,2", "7 eu/C U,2,6")
 	w.Must(err)
 	w.removes(names[:2]...)
-	_, err = w.runs("1 us/C I,3,3")
-	w.Must(err)
-	w.has("n", "1=5 2=6 3=3", manifest.DoubtEmptiedFolder)
+	for _, step := range []string{"2 eu/C U,2,7", "1 us/C I,3,3"} {
+		_, err = w.runs(step)
+		w.Must(err)
+	}
+	w.has("n", "1=5 2=7 3=3", manifest.DoubtEmptiedFolder)
 }
 
 func TestASegmentFromBeforeChangesThatAreGoneIsADoubt(t *testing.T) {
