@@ -64,14 +64,14 @@ func (p *planner) findEmptiedTable(pending []*step) (*File, error) {
 	if err := p.takeFullInventory(); err != nil {
 		return nil, err
 	}
-	hadFiles := make(map[string]bool)
+	hadLoad := make(map[string]bool)
 	for _, d := range p.full.deliveries {
 		for folder := range foldersOf(d.first.home()) {
-			hadFiles[folder] = hadFiles[folder] || (d.matters() && d.first.isOfDMS() && !d.isListed())
+			hadLoad[folder] = hadLoad[folder] || (d.matters() && d.first.isFullLoad() && !d.isListed())
 		}
 	}
 	for _, f := range changes {
-		if hadFiles[p.folder.standIn(f.resolved).homeWithoutDate()] {
+		if hadLoad[p.folder.standIn(f.resolved).homeWithoutDate()] {
 			return f, nil
 		}
 	}

@@ -360,7 +360,7 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 	return true, nil
 }
 
-// takeFullInventory sets p.full, unless the plan has it already. It gives the steps the notes that the summary does not keep.
+// takeFullInventory sets p.full, unless the plan has it already. It gives the files of DMS the notes that the summary does not keep.
 func (p *planner) takeFullInventory() (err error) {
 	if p.full != nil {
 		return nil
@@ -369,7 +369,7 @@ func (p *planner) takeFullInventory() (err error) {
 		return err
 	}
 	for i, f := range p.listing[:p.inv.summary.Count] {
-		if k := p.full.listed[f]; k != nil {
+		if k := p.full.listed[f]; k != nil && f.isOfDMS() {
 			p.steps[i].note = k.note
 		}
 	}

@@ -344,16 +344,16 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 	}
 	var known []*File
 	for _, d := range l.full.deliveries {
-		if d.first.isOfDMS() {
+		if d.matters() && d.first.isOfDMS() {
 			known = append(known, d.first)
 		}
 	}
 	tables := tableFolders(known)
 	others := make(map[string]bool) // folders of other loads, and of their tables
-	// Changes in a folder without a load are those of the new load, unless that has its own.
-	if slices.ContainsFunc(known, func(f *File) bool { return f.isChangeFile() && reloaded[tables[f]] }) {
+	// Changes in a folder beside the new load are its own, unless it has others.
+	if own := slices.IndexFunc(known, func(f *File) bool { return f.isChangeFile() && reloaded[tables[f]] }); own >= 0 {
 		for _, table := range tables {
-			others[table] = !reloaded[table]
+			others[table] = !reloaded[table] && !strings.HasPrefix(table, tables[known[own]])
 		}
 	}
 	for _, d := range l.full.deliveries {

@@ -257,6 +257,20 @@ func TestAPartThatWasTouchedLongAgoIsNoPartOfANewLoad(t *testing.T) {
 	w.has("n", "1=1 2=20", manifest.DoubtLateFile)
 }
 
+func TestAFolderForChangesBelowTheLoadIsNoShard(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 p1/LOAD00000001.csv 1,1", "8 C U,1,5", "7 cdc/C I,2,2")
+	w.Must(err)
+	w.removes(names[2])
+	later, err := w.runs("6 cdc/C I,3,3")
+	w.Must(err)
+	w.has("n", "1=5 2=2 3=3")
+	w.removes(names[1], later[0])
+	_, err = w.runs("1 p1/LOAD00000001.csv 1,10")
+	w.Must(err)
+	w.has("n", "1=10")
+}
+
 func TestATruncateOfOneShardIsADoubt(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	names, err := w.runs("9 us/LOAD00000001.csv 1,1", "8 us/C U,1,5", "9 eu/LOAD00000001.csv 2,2", "7 eu/C U,2,6")
