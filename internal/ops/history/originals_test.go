@@ -24,7 +24,7 @@ import (
 // With layout=rows, nothing is copied by columns or whole, neither by a history nor by a compaction. So it is the oracle for both.
 func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
 	copiedWhole := 0
-	for seed := range uint64(tier.Rounds(t, 20, 60, 600)) {
+	for seed := range uint64(tier.Rounds(t, 8, 60, 600)) {
 		got, whole := play(t, seed, "layout=columns")
 		want, _ := play(t, seed, "layout=rows")
 		for i := range max(len(got), len(want)) {

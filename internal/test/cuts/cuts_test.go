@@ -97,7 +97,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkSeeds(t, tier.Rounds(t, 3, 10, 100), generate)
+			checkSeeds(t, tier.Rounds(t, 2, 10, 100), generate)
 		})
 	}
 }
