@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/store/rest"
 	"github.com/ledgerfold/ledgerfold/internal/store/storeaddr"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -103,6 +104,29 @@ func TestARefusedLoginIsFinalAndAnOutageIsNot(t *testing.T) {
 	status.Store(0)
 	if _, err := authorization(t, env); err != nil {
 		t.Errorf("after the outage: %v", err)
+	}
+}
+
+func TestATokenThatTheServiceRefusesIsNotSentAgain(t *testing.T) {
+	server, logins := tokenServer(t, new(atomic.Int64))
+	env := map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": write(t, filepath.Join(t.TempDir(), "user.json"), userFile(server+"/revoked"))}
+	login, err := findLogin(func(name string) string { return env[name] })
+	if err != nil {
+		t.Fatal(err)
+	}
+	var status atomic.Int64
+	service, _ := tokenServer(t, &status)
+	c := rest.NewClient(func(r *http.Request) error { return login.Sign(r, new(client).denied) })
+	for _, step := range []struct{ status, logins int64 }{{0, 1}, {403, 1}, {401, 1}, {0, 2}, {0, 2}} {
+		status.Store(step.status)
+		reply, err := c.Send(t.Context(), rest.Request{Method: http.MethodGet, URL: service})
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply.Body.Close()
+		if logins.Load() != step.logins {
+			t.Fatalf("%+v: got %d logins", step, logins.Load())
+		}
 	}
 }
 

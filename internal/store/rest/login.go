@@ -23,8 +23,12 @@ var ErrOutage = errors.New("the service for credentials does not answer")
 // The libraries report a refused secret and an unreachable service alike, often only as text. But a job must stop at the first
 // and try again after the second. So a Login gives the library an HTTP client that counts outages.
 type Login struct {
-	tokens  oauth2.TokenSource
+	create  func() (oauth2.TokenSource, error)
 	outages atomic.Int64
+
+	mu     sync.Mutex
+	tokens oauth2.TokenSource // nil after the service has refused its token
+	sent   string             // the header Authorization with that token
 }
 
 // logins has the Login for each set of credentials. A job opens many stores, and a token from Azure's CLI takes a second.
@@ -39,13 +43,40 @@ func SharedLogin(id string, create func(*http.Client) (oauth2.TokenSource, error
 	l := new(Login)
 	transport := newTransport()
 	transport.DisableKeepAlives = true // a token lasts an hour
-	source, err := create(&http.Client{Transport: outageCounter{transport, &l.outages}, Timeout: LoginTimeout})
-	if err != nil {
+	client := &http.Client{Transport: outageCounter{transport, &l.outages}, Timeout: LoginTimeout}
+	l.create = func() (oauth2.TokenSource, error) { return create(client) }
+	if _, err := l.source(); err != nil {
 		return nil, err
 	}
-	l.tokens = oauth2.ReuseTokenSourceWithExpiry(nil, source, 2*time.Minute)
 	first, _ := logins.LoadOrStore(id, l)
 	return first.(*Login), nil
+}
+
+// source returns the source of the tokens, which keeps each until shortly before it expires.
+func (l *Login) source() (oauth2.TokenSource, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tokens == nil {
+		source, err := l.create()
+		if err != nil {
+			return nil, err
+		}
+		l.tokens = oauth2.ReuseTokenSourceWithExpiry(nil, source, 2*time.Minute)
+	}
+	return l.tokens, nil
+}
+
+// forgetToken makes the Login that has sent a header Authorization log in again. A token can be revoked before it expires, and the
+// libraries keep it, too.
+func forgetToken(authorization string) {
+	for _, login := range logins.Range {
+		l := login.(*Login)
+		l.mu.Lock()
+		if l.sent != "" && l.sent == authorization {
+			l.tokens, l.sent = nil, ""
+		}
+		l.mu.Unlock()
+	}
 }
 
 // Sign adds a token to a request. If the credentials are refused, it returns the result of denied.
@@ -54,7 +85,10 @@ func (l *Login) Sign(req *http.Request, denied func(reason string) error) error 
 	token, err := l.token(req.Context())
 	switch {
 	case err == nil:
-		req.Header.Set("Authorization", "Bearer "+token.AccessToken)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sent = "Bearer " + token.AccessToken
+		req.Header.Set("Authorization", l.sent)
 		return nil
 	case req.Context().Err() != nil:
 		return req.Context().Err()
@@ -72,9 +106,13 @@ func (l *Login) token(ctx context.Context) (*oauth2.Token, error) {
 		token *oauth2.Token
 		err   error
 	}
+	source, err := l.source()
+	if err != nil {
+		return nil, err
+	}
 	done := make(chan result, 1)
 	go func() {
-		token, err := l.tokens.Token()
+		token, err := source.Token()
 		done <- result{token, err}
 	}()
 	select {

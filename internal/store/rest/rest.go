@@ -79,6 +79,9 @@ func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, &url.Error{Op: r.Method, URL: r.URL, Err: err} // the query can have a signature
 	}
+	if reply.StatusCode == http.StatusUnauthorized {
+		forgetToken(req.Header.Get("Authorization"))
+	}
 	return reply, nil
 }
 
