@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -106,6 +107,17 @@ func TestABackfillEndsAtAFileThatWasWrittenIfItsTimeMatters(t *testing.T) {
 			w.doubts(manifest.DoubtLateFile)
 		})
 	}
+}
+
+func TestARefusedPlanLeavesTheTopicHealthy(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/t/, key: id}]")
+	w.putAt(1, "LOAD00000001.csv", "I,a,loaded")
+	w.Sync("t:synced")
+	w.putAt(24*60, "LOAD00000001.csv", "I,a,reloaded")
+	report, err := w.Try(t.Context(), pipeline.Env{Only: "t", PlansBackfill: true})
+	w.Must(err)
+	w.wantError(errors.Join(report.Errors()...), source.ErrSplitChanged)
+	w.Equal("the cause of a failure", report.Results[0].Cause, "")
 }
 
 func TestACycleThatCompletesABackfillReportsItsRejects(t *testing.T) {

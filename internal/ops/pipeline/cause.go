@@ -49,7 +49,10 @@ var causeKinds = map[error]lag.CauseKind{
 func (t *task) failure() error {
 	var cause lag.Cause
 	for _, err := range slices.Concat([]error{t.importErr}, t.errs) {
-		cause = cmp.Or(cause, causeOf(err))
+		refusesPlan := t.PlansBackfill && errors.As(err, new(*source.UsageError)) // an ordinary cycle may still import the source
+		if !refusesPlan {
+			cause = cmp.Or(cause, causeOf(err))
+		}
 	}
 	if errors.Is(t.importErr, ingest.ErrRejected) && cause.Text == "" { // it has gone on behind them
 		return nil
