@@ -53,7 +53,7 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches, oneByOne int64
-				for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 12, 100)) {
+				for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
 					generate(s)
