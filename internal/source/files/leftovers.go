@@ -18,7 +18,7 @@ import (
 //     has, and the others are never read.
 //   - Otherwise they count, and are marked as left over. Those that the topic has not read are applied in the order of their names.
 
-// findLeftOvers sets p.leftOvers. It follows planMoves, because a move in a bucket renews the time of a file.
+// findLeftOvers sets p.leftOvers. It follows planMoves, because a move in a bucket renews the time of a file, and comes before addReload.
 func (p *planner) findLeftOvers(pending []*step) error {
 	p.leftOvers = make(map[*File]leftOver)
 	if !slices.ContainsFunc(pending, func(s *step) bool { return s.file.isOfDMS() }) {
@@ -35,7 +35,7 @@ func (p *planner) findLeftOvers(pending []*step) error {
 		if n := resynced[s.file]; s.action == addFile && (n.IsTouched || n.From != "") && s.file.isFullLoad() {
 			s.IsTouched = true // for the next resync
 		}
-		notes[s.file], isPending[s.file] = cmp.Or(resynced[s.file], s.note), s.action == addFile || s.action == reloadFile
+		notes[s.file], isPending[s.file] = cmp.Or(resynced[s.file], s.note), s.action == addFile
 	}
 	for _, table := range p.byTable(files, notes) {
 		order := newLoadOrder(table, notes, p.fileOrder == source.ByName)
@@ -43,8 +43,8 @@ func (p *planner) findLeftOvers(pending []*step) error {
 		for f, left := range breaches {
 			inTopic, isKnown := resynced[f]
 			countsInTopic := isKnown && !inTopic.IsSuperseded // its load may have been touched since the last cycle
-			left.isCertain = left.isCertain && isPending[left.load] && !countsInTopic
 			left.isNews = isPending[left.load]
+			left.isCertain = left.isCertain && left.isNews && !countsInTopic
 			breaches[f] = left
 		}
 		maps.Copy(p.leftOvers, order.withOlder(breaches))
