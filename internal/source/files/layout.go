@@ -99,7 +99,7 @@ func refuseTables(ctx context.Context, files []*File) error {
 		if f.format() != format.Parquet {
 			continue
 		}
-		for _, folder := range f.tableFolders() {
+		for _, folder := range f.possibleTableFolders() {
 			if seen[folder] {
 				continue
 			}
@@ -114,9 +114,9 @@ func refuseTables(ctx context.Context, files []*File) error {
 	return nil
 }
 
-// tableFolders returns the folders that may be that of a table with this data file. Of an object these are
+// possibleTableFolders returns the folders that may be that of a table with this data file. Of an object these are
 // only those that its listing has not covered.
-func (f *File) tableFolders() []string {
+func (f *File) possibleTableFolders() []string {
 	folders := slices.Collect(foldersOf(f.ID))
 	named := max(0, len(folders)-1-f.Depth)
 	top := named

@@ -350,10 +350,11 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 	}
 	tables := tableFolders(known)
 	others := make(map[string]bool) // folders of other loads, and of their tables
-	// Changes in a folder beside the new load are its own, unless it has others.
+	// Changes in a folder beside the new load are its own, unless it has others. Those from an earlier `from` have raised a doubt instead.
 	if own := slices.IndexFunc(known, func(f *File) bool { return f.isChangeFile() && reloaded[tables[f]] }); own >= 0 {
-		for _, table := range tables {
-			others[table] = !reloaded[table] && !strings.HasPrefix(table, tables[known[own]])
+		for f, table := range tables {
+			isInSource := l.folder.contains(f) || !l.folder.givesOrder()
+			others[table] = isInSource && !reloaded[table] && !strings.HasPrefix(table, tables[known[own]])
 		}
 	}
 	for _, d := range l.full.deliveries {

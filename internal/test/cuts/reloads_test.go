@@ -236,6 +236,20 @@ func TestALoadOfOneShardKeepsAShardThatHasOnlyChanges(t *testing.T) {
 	w.has("n", "1=5 2=6")
 }
 
+func TestALoadReplacesTheChangesOfAnEarlierFolderWithADoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	w.reads("from: 's3://in/data/a/', " + dmsOptions)
+	_, err := w.runs("9 a/C I,1,1")
+	w.Must(err)
+	w.reads("from: 's3://in/data/b/', " + dmsOptions)
+	names, err := w.runs("8 b/C U,1,5")
+	w.Must(err)
+	w.removes(names...)
+	_, err = w.runs("2 b/LOAD00000001.csv 1,10")
+	w.Must(err)
+	w.has("n", "1=10", manifest.DoubtLateFile, manifest.DoubtOtherSource)
+}
+
 func TestASegmentThatWasMovedWithAnUnreadOneStillCounts(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	names, err := w.runs("9 SEGMENT1_LOAD00000001.csv 1,1")
