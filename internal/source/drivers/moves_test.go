@@ -334,6 +334,27 @@ func TestAFirstImportOrdersFilesOrSaysThatItCannot(t *testing.T) {
 	}
 }
 
+func TestARenamedFileStillShowsThatALaterOneIsOlder(t *testing.T) {
+	t.Parallel()
+	for _, renamed := range []string{"done/b.csv", "eu/b.csv", "b_old.csv"} {
+		for _, hasCycleBetween := range []bool{true, false} {
+			t.Run(fmt.Sprint(renamed, hasCycleBetween), func(t *testing.T) {
+				f := &folder{world: newWorld(t), from: "in", options: []string{"source=s", "key=id"}, clock: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)}
+				f.put("b.csv", "id,v|1,new|")
+				f.cycle("1=new")
+				f.ok(os.MkdirAll(filepath.Dir(f.path(renamed)), 0o777))
+				f.ok(os.Rename(f.path("b.csv"), f.path(renamed)))
+				if hasCycleBetween {
+					f.cycle("1=new")
+				}
+				f.clock = f.clock.Add(-time.Hour)
+				f.put("update.csv", "id,v|1,old|")
+				f.cycle("1=old", manifest.DoubtFileOrder)
+			})
+		}
+	}
+}
+
 func TestGapsAreTheFilesThatAResyncWouldMiss(t *testing.T) {
 	t.Parallel()
 	inFolders(t, func(f *folder) {

@@ -21,6 +21,8 @@ type orderChecker struct {
 	fileOrder source.FileOrder
 	probe     probe
 	summary   *summary // has the high-water mark, and counts the imports of parallel writers
+
+	renamed map[*File]*File // see findRenamed
 }
 
 func compareTimes(a, b *File) int { return a.modified.Compare(b.modified) }
@@ -132,7 +134,7 @@ func (c *orderChecker) findUnordered(unread []*step, all []step, applied *reload
 		stepOf[second].orderDoubt = twoLoadsDoubt(first, second)
 	}
 
-	found, err := c.findMisordered(readSince(files, all), files)
+	found, err := c.findMisordered(c.readSince(files, all), files)
 	if found != nil {
 		stepOf[found.second].orderDoubt = c.doubtOf(*found)
 	}

@@ -255,6 +255,9 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 		}
 	}
 	p.markLeftOvers()
+	if order.renamed, err = p.findRenamed(pending); err != nil {
+		return nil, err
+	}
 	if err := order.findDoubts(pending, p.steps, p.reload); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +64,7 @@ func (c *orderChecker) mayBeNewer(f, next *File) bool {
 	case c.fileOrder == source.ByTime && f.modified.After(next.modified):
 		return true
 	}
-	return !namesTellOrder(f, next)
+	return !namesTellOrder(cmp.Or(c.renamed[f], f), next)
 }
 
 // misorder is two files in the order in which they are added, although the first may be the newer one.
@@ -159,14 +160,45 @@ func firstOfOneWriter(open []misorder) *misorder {
 }
 
 // readSince returns the listed files that the topic has read, and that were written after one of some new files. The time of a
-// file that was moved or touched says nothing.
-func readSince(files []*File, all []step) (read []*File) {
+// file that was moved or touched says nothing, unless the move has kept it.
+func (c *orderChecker) readSince(files []*File, all []step) (read []*File) {
 	oldest := slices.MinFunc(files, compareTimes)
 	for i := range all {
-		if s := &all[i]; s.isUpToDate && s.note == (note{}) && s.file.modified.After(oldest.modified) {
+		s := &all[i]
+		hasItsTime := s.note == note{} || c.renamed[s.file] != nil
+		if s.isUpToDate && hasItsTime && s.file.modified.After(oldest.modified) {
 			read = append(read, s.file)
 		}
 	}
 	slices.SortStableFunc(read, compareTimes)
 	return read
+}
+
+// findRenamed returns stand-ins for the first paths of the local files that were moved with their times, if those are later than the time
+// of a file to add. Only the full inventory tells such a move from a copy, whose time is that of the move.
+func (p *planner) findRenamed(adding []*step) (map[*File]*File, error) {
+	if len(adding) == 0 {
+		return nil, nil
+	}
+	oldest := slices.MinFunc(filesOf(adding), compareTimes)
+	renamed := make(map[*File]*File)
+	for i := range p.steps {
+		s := &p.steps[i]
+		isLater := s.isUpToDate && s.file.isLocal && s.file.modified.After(oldest.modified)
+		if !isLater || (s.From == "" && !routeOf(s.file).isArchived) { // the summary keeps no notes
+			continue
+		}
+		if err := p.takeFullInventory(); err != nil {
+			return nil, err
+		}
+		k := p.full.listed[s.file]
+		if k == nil || k.note != (note{From: k.From}) {
+			continue
+		}
+		first := p.full.byKey[p.set.key(k.From)]
+		if first != nil && first.state.Last.Digest == s.file.stamp {
+			renamed[s.file] = k.delivery.first
+		}
+	}
+	return renamed, nil
 }
