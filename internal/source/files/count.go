@@ -59,7 +59,7 @@ func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
 		if name != format.NDJSON && name != format.Debezium {
 			return 0, nil
 		}
-		return recount.JSONLines(text, `"after":{`), nil
+		return recount.Events(text), nil
 	}
 	switch file, isSeekable := in.(Seekable); name {
 	case format.Parquet:
@@ -69,7 +69,7 @@ func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
 	case format.Arrow:
 		return recount.Arrow(text), nil
 	case format.NDJSON:
-		return recount.JSONLines(text, ""), nil
+		return recount.JSONLines(text), nil
 	case format.CSV:
 		key, _, _ := strings.Cut(s.Format.Key, ",")
 		switch s.Format.HeaderLine {

@@ -30,7 +30,7 @@ func Parquet(file io.ReaderAt, size int64) int64 {
 func Arrow(in io.Reader) (rows int64) {
 	text := bufio.NewReader(in)
 	if head, _ := text.Peek(8); string(head) == "ARROW1\x00\x00" {
-		_, _ = text.Discard(8) // a stream follows
+		skipToMessage(text)
 	}
 	for {
 		length, bodyBytes, ok := nextMessage(text)
@@ -41,6 +41,17 @@ func Arrow(in io.Reader) (rows int64) {
 			return rows
 		}
 		rows += length
+	}
+}
+
+// skipToMessage passes what a file has before its stream: the magic, any padding, and the unframed schema that Polars writes.
+func skipToMessage(in *bufio.Reader) {
+	for {
+		word, err := in.Peek(8)
+		if err != nil || string(word[:4]) == "\xff\xff\xff\xff" {
+			return
+		}
+		_, _ = in.Discard(8)
 	}
 }
 
@@ -67,15 +78,23 @@ func nextMessage(in io.Reader) (rows, bodyBytes int64, ok bool) {
 	return rows, message.GetInt64Slot(bodyLengthSlot, 0), true
 }
 
-// JSONLines returns how many whole lines of a file contain a text, if each that is not blank is one object from its first to its last byte.
-func JSONLines(in io.Reader, wanted string) (lines int64) {
+// Events returns how many JSON lines are Debezium's events with a new row, or its deletes.
+func Events(in io.Reader) int64 {
+	return jsonLinesWith(in, `"after":{`, `"after": {`, `"op":"d"`, `"op": "d"`)
+}
+
+// JSONLines returns how many whole lines a file has, if each that is not blank is one object from its first to its last byte.
+func JSONLines(in io.Reader) int64 { return jsonLinesWith(in, "") }
+
+// jsonLinesWith is JSONLines for the lines that contain one of some texts.
+func jsonLinesWith(in io.Reader, wanted ...string) (lines int64) {
 	text, done := decompressed(in)
 	defer done()
 	var first, last byte // of the line, without white space
 	isWanted := false
 	for {
 		piece, err := text.ReadSlice('\n')
-		isWanted = isWanted || bytes.Contains(piece, []byte(wanted))
+		isWanted = isWanted || slices.ContainsFunc(wanted, func(part string) bool { return bytes.Contains(piece, []byte(part)) })
 		if trimmed := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte(byteOrderMark))); len(trimmed) > 0 {
 			if first == 0 {
 				first = trimmed[0]

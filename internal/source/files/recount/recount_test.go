@@ -42,9 +42,22 @@ func TestOnlyPlainFilesAreCounted(t *testing.T) {
 		w := gzip.NewWriter(&packed)
 		_, _ = w.Write([]byte(text))
 		_ = w.Close()
-		if got, inGzip := JSONLines(strings.NewReader(text), ""), JSONLines(&packed, ""); got != want || inGzip != want {
+		if got, inGzip := JSONLines(strings.NewReader(text)), JSONLines(&packed); got != want || inGzip != want {
 			t.Errorf("%.40q has %d lines, and %d in gzip, want %d", text, got, inGzip, want)
 		}
+	}
+}
+
+func TestEventsWithARowAndDeletesAreCounted(t *testing.T) {
+	const lines = `{"value":{"after":{"id":1},"op":"c"}}
+{"value": {"after": {"id": 1}, "op": "u"}}
+{"value":{"before":{"id":1},"after":null,"op":"d"}}
+{"key":{"id":1},"value":null}
+{"value":{"after":null,"op":"t"}}
+{"value":{"ts_ms":1}}
+`
+	if got := Events(strings.NewReader(lines)); got != 3 {
+		t.Errorf("%d events were counted, want 3", got)
 	}
 }
 
@@ -61,6 +74,10 @@ func TestTheWholeBatchesOfArrowAreCounted(t *testing.T) {
 	}
 	if got := Arrow(bytes.NewReader(file.Bytes())); got != 6 {
 		t.Errorf("the file has %d rows", got)
+	}
+	unframed := append([]byte("ARROW1\x00\x00"), file.Bytes()[16:]...) // as Polars writes the schema
+	if got := Arrow(bytes.NewReader(unframed)); got != 6 {
+		t.Errorf("the file with an unframed schema has %d rows", got)
 	}
 	for end := range file.Len() {
 		if got := Arrow(bytes.NewReader(file.Bytes()[:end])); got%3 != 0 || got > 6 {
