@@ -314,6 +314,7 @@ func TestAFirstImportOrdersFilesOrSaysThatItCannot(t *testing.T) {
 	}{
 		{names: []string{"processed/day-1.csv", "new/day-2.csv"}},
 		{names: []string{"done/a.csv", "b.csv"}},
+		{names: []string{"done/31-12-2026.csv", "01-01-2027.csv"}},
 		{names: []string{"base.csv", "done/update-9.csv", "update-10.csv"}},
 		{names: []string{"done/2025/12/a.csv", "2026/01/a.csv"}},
 		{names: []string{"full/part-1.csv", "full/part-2.csv", "patch/part-1.csv"}},
@@ -334,25 +335,74 @@ func TestAFirstImportOrdersFilesOrSaysThatItCannot(t *testing.T) {
 	}
 }
 
-func TestARenamedFileStillShowsThatALaterOneIsOlder(t *testing.T) {
+// localFolder is a folder whose files can be renamed with their times.
+func localFolder(t *testing.T, options ...string) *folder {
+	f := &folder{world: newWorld(t), from: "in", options: append([]string{"source=s", "key=id"}, options...)}
+	f.clock = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	return f
+}
+
+func (f *folder) rename(from, to string) {
+	f.ok(os.MkdirAll(filepath.Dir(f.path(to)), 0o777))
+	f.ok(os.Rename(f.path(from), f.path(to)))
+}
+
+func TestAMovedFileStillShowsThatALaterOneIsOlder(t *testing.T) {
 	t.Parallel()
-	for _, renamed := range []string{"done/b.csv", "eu/b.csv", "b_old.csv"} {
-		for _, hasCycleBetween := range []bool{true, false} {
-			t.Run(fmt.Sprint(renamed, hasCycleBetween), func(t *testing.T) {
-				f := &folder{world: newWorld(t), from: "in", options: []string{"source=s", "key=id"}, clock: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)}
-				f.put("b.csv", "id,v|1,new|")
-				f.cycle("1=new")
-				f.ok(os.MkdirAll(filepath.Dir(f.path(renamed)), 0o777))
-				f.ok(os.Rename(f.path("b.csv"), f.path(renamed)))
-				if hasCycleBetween {
+	for _, to := range []string{"done/b.csv", "eu/b.csv", "b_old.csv"} {
+		for how, move := range map[string]func(*folder, string, string){"renamed": (*folder).rename, "copied": (*folder).move} {
+			for _, hasCycleBetween := range []bool{true, false} {
+				t.Run(fmt.Sprint(how, " ", to, " ", hasCycleBetween), func(t *testing.T) {
+					f := localFolder(t)
+					f.put("b.csv", "id,v|1,new|")
 					f.cycle("1=new")
-				}
-				f.clock = f.clock.Add(-time.Hour)
-				f.put("update.csv", "id,v|1,old|")
-				f.cycle("1=old", manifest.DoubtFileOrder)
-			})
+					move(f, "b.csv", to)
+					if hasCycleBetween {
+						f.cycle("1=new")
+					}
+					f.clock = f.clock.Add(-time.Hour)
+					f.put("update.csv", "id,v|1,old|")
+					f.cycle("1=old", manifest.DoubtFileOrder)
+				})
+			}
 		}
 	}
+}
+
+func TestTheTimeOfAMoveConfirmsNoOrderForAResync(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put("lime.csv", "id,v|1,old|")
+		f.cycle("1=old")
+		f.put("kiwi.csv", "id,v|1,new|")
+		f.move("lime.csv", "done/lime.csv")
+		f.add(f.from, f.options...)
+		f.shows("1=new")
+		f.lacks("a known order", true)
+	})
+}
+
+func TestAResyncByTimeNeedsTheTimesOfMovedFiles(t *testing.T) {
+	t.Parallel()
+	f := localFolder(t, "file-order=time")
+	f.put("pear.csv", "id,v|1,old|", "apple.csv", "id,v|1,new|")
+	f.cycle("1=new")
+	f.rename("pear.csv", "done/pear.csv")
+	f.cycle("1=new")
+	f.lacks("", false)
+	f.move("apple.csv", "done/apple.csv")
+	f.cycle("1=new")
+	f.lacks("the time that", true)
+}
+
+func TestAFileThatIsCopiedToAFolderBesideItsOwnAddsNothing(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put("new/b1.csv", "id,v|1,old|", "new/b2.csv", "id,v|1,new|")
+		f.cycle("1=new")
+		f.move("new/b1.csv", "sent/b1.csv")
+		f.cycle("1=new")
+	})
 }
 
 func TestGapsAreTheFilesThatAResyncWouldMiss(t *testing.T) {

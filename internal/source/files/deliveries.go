@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -93,6 +94,25 @@ func (full *fullInventory) namesIn(folder inputFolder) (names []*File) {
 		}
 	}
 	return names
+}
+
+// asFirstRead returns stand-ins for those of some listed files that were moved, and still count. Each has the path and the time that the
+// file had before. The time is zero if it is unknown, as for all objects.
+func (full *fullInventory) asFirstRead(set setName, files []*File) map[*File]*File {
+	found := make(map[*File]*File)
+	for _, f := range files {
+		k := full.listed[f]
+		if k == nil || k.From == "" || k.note != (note{From: k.From}) {
+			continue
+		}
+		was := *k.delivery.first
+		first := full.byKey[set.key(k.From)]
+		if f.isLocal && first != nil && first.state.Last.Line == f.Size { // it has not grown since
+			was.modified = time.Unix(0, int64(first.state.Last.Digest))
+		}
+		found[f] = &was
+	}
+	return found
 }
 
 // hasChanges reports whether the topic has rows of a change file of DMS.

@@ -126,7 +126,7 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	}
 	gaps.Lost, gaps.HasHoles = g.lostFiles()
 	if !gaps.HasHoles && g.folder.givesOrder() && !topic.EventTimeOrder {
-		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe}
+		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe, firstRead: g.known.asFirstRead(g.set, g.listing)}
 		found, err := order.findMisordered(nil, g.listing)
 		if err != nil {
 			return gaps, err
@@ -231,11 +231,15 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 	}
 
 	wasMoved := func(f *File) bool { return g.known.listed[f] != nil && g.known.listed[f].From != "" }
-	if g.fileOrder == source.ByTime { // the set does not remember the times that files had
+	if g.fileOrder == source.ByTime { // a first import would know only the times that the files have now
 		if i := slices.IndexFunc(names, func(name *File) bool { return isGone[name] }); i >= 0 {
 			return names[i].Name, true
 		}
-		if i := slices.IndexFunc(g.listing, wasMoved); i >= 0 {
+		firstRead := g.known.asFirstRead(g.set, g.listing)
+		hasLostItsTime := func(f *File) bool {
+			return wasMoved(f) && (firstRead[f] == nil || !firstRead[f].modified.Equal(f.modified))
+		}
+		if i := slices.IndexFunc(g.listing, hasLostItsTime); i >= 0 {
 			return "the time that " + g.listing[i].Name + " had before it was moved", true
 		}
 		wasTouched := func(f *File) bool { return g.known.listed[f] != nil && g.known.listed[f].IsTouched }

@@ -353,13 +353,21 @@ func contradiction(files []*File) (first, second *File) {
 		}
 		for i := 1; i < len(list); i++ {
 			a, b := routeOf(list[i-1]), routeOf(list[i])
-			isMerged := shapeOf(a.rest) == shapeOf(b.rest) && padded(a.rest) < padded(b.rest)
+			isMerged := shapeOf(a.rest) == shapeOf(b.rest) && countsBefore(a.rest, b.rest)
 			if a.labels != b.labels && !strings.Contains(a.labels+b.labels, "=") && !isMerged && padded(list[i-1].Base()) > padded(list[i].Base()) {
 				return list[i-1], list[i]
 			}
 		}
 	}
 	return nil, nil
+}
+
+// countsBefore reports whether the numbers or the date of a name come before those of another name with the same shape.
+func countsBefore(a, b string) bool {
+	if rewrite := yearFirst([]string{a, b}); rewrite != nil {
+		a, b = rewrite(a), rewrite(b)
+	}
+	return padded(a) < padded(b)
 }
 
 // lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.

@@ -108,6 +108,8 @@ type planSettings struct {
 	hasLateFile   bool // it has that doubt, and a clean load would end it
 	columns       int  // the most that the topic remembers of files without a header
 
+	hasOtherSource bool // the topic has that doubt, so it may have rows from another folder
+
 	resyncOf storedSources // the sources of the topic that the import is compared with, or nil
 }
 
@@ -120,6 +122,7 @@ func (t *target) planSettings() planSettings {
 		hasKeys:       t.Format.Key != "" || len(t.Saved.Ways) > 0,
 	}
 	s.hasLateFile = len(t.Latest.SettledBy(jobreport.Report{Job: jobreport.CleanLoad}).Kinds) > 0
+	s.hasOtherSource = t.Latest.HasDoubt(manifest.DoubtOtherSource)
 	for _, way := range t.Saved.Ways {
 		s.columns = max(s.columns, len(way.Columns))
 	}
@@ -255,7 +258,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 		}
 	}
 	p.markLeftOvers()
-	if order.renamed, err = p.findRenamed(pending); err != nil {
+	if order.firstRead, err = p.findMovedSince(pending); err != nil {
 		return nil, err
 	}
 	if err := order.findDoubts(pending, p.steps, p.reload); err != nil {
@@ -355,7 +358,8 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 		isSibling := areSiblings(mark, at)
 		mayBeFiledAway := routeOf(at).isArchived || (!isSibling && isFiledAway(mark, at))
 		isOlderThanMark := f.isLocal && f.stamp <= stateOfMark.Last.Digest
-		mayBeRenamed := !p.inv.isIntact && (!isSibling || hasOtherWord(mark.Base(), at.Base()) || isOlderThanMark)
+		isRelabeled := hasOtherWord(mark.Base(), at.Base()) || routeOf(mark).labels != routeOf(at).labels
+		mayBeRenamed := !p.inv.isIntact && (!isSibling || isRelabeled || isOlderThanMark)
 		if s.isLate() || mayBeFiledAway || mayBeRenamed {
 			return false, nil
 		}

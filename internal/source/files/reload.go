@@ -342,21 +342,7 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 			reloaded[folder] = reloaded[folder] || l.states[s] != partUntouched
 		}
 	}
-	var known []*File
-	for _, d := range l.full.deliveries {
-		if d.matters() && d.first.isOfDMS() {
-			known = append(known, d.first)
-		}
-	}
-	tables := tableFolders(known)
-	others := make(map[string]bool) // folders of other loads, and of their tables
-	// Changes in a folder beside the new load are its own, unless it has others. Those from an earlier `from` have raised a doubt instead.
-	if own := slices.IndexFunc(known, func(f *File) bool { return f.isChangeFile() && reloaded[tables[f]] }); own >= 0 {
-		for f, table := range tables {
-			isInSource := l.folder.contains(f) || !l.folder.givesOrder()
-			others[table] = isInSource && !reloaded[table] && !strings.HasPrefix(table, tables[known[own]])
-		}
-	}
+	others := l.findShards(reloaded) // and the folders of other loads
 	for _, d := range l.full.deliveries {
 		if !d.matters() || !d.first.isFullLoad() {
 			continue
@@ -364,7 +350,7 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 		if !d.isListed() && !d.hasVanished(l.probe) {
 			return d.first.Name, nil
 		}
-		others[d.first.home()], others[tables[d.first]] = !reloaded[d.first.home()], !reloaded[tables[d.first]]
+		others[d.first.home()] = !reloaded[d.first.home()]
 	}
 	isReplayed := func(k *knownPath) bool { return slices.Contains(r.changes, k.listed) }
 	for _, d := range l.full.deliveries {
@@ -378,6 +364,48 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// findShards returns the folders of change files that lie beside a new load, and are of other shards. That is so if such a folder has a load
+// of its own. Otherwise a second task may write the changes of the new load there, unless that load has ever had changes in a folder that
+// leaves this one out.
+func (l listedLoad) findShards(reloaded map[string]bool) map[string]bool {
+	var known []*File
+	hasLoad := make(map[string]bool) // by folder, with those below it
+	for _, d := range l.full.deliveries {
+		if !d.matters() || !d.first.isOfDMS() {
+			continue
+		}
+		known = append(known, d.first)
+		for folder := range foldersOf(d.first.home()) {
+			hasLoad[folder] = hasLoad[folder] || d.first.isFullLoad()
+		}
+	}
+	tables := tableFolders(known)
+
+	var own []string
+	for _, d := range l.full.deliveries {
+		if !d.first.isChangeFile() {
+			continue
+		}
+		table := cmp.Or(tables[d.first], d.first.homeWithoutDate()) // those of earlier loads count, too
+		if reloaded[table] && !slices.Contains(own, table) {
+			own = append(own, table)
+		}
+	}
+
+	shards := make(map[string]bool)
+	for f, table := range tables {
+		if !f.isChangeFile() || reloaded[table] {
+			continue
+		}
+		isLeftOut := slices.ContainsFunc(own, func(folder string) bool { return !strings.HasPrefix(table, folder) })
+		isOfEarlierSource := l.hasOtherSource && !l.folder.contains(f) // the topic has a doubt about those rows
+		if hasLoad[table] || (isLeftOut && !isOfEarlierSource) {
+			shards[table] = true
+		}
+	}
+	return shards
 }
 
 // addReload completes a reload, and makes the rest of the plan start from the state after it.

@@ -58,13 +58,20 @@ func countsUp(a, b string) bool {
 
 // mayBeNewer reports whether a file may be newer than one that is added after it.
 func (c *orderChecker) mayBeNewer(f, next *File) bool {
+	a, b := cmp.Or(c.firstRead[f], f), cmp.Or(c.firstRead[next], next)
+	if a.modified.IsZero() { // the time of its move is later than its own, and objects are usually moved in their order
+		a = f
+		if b.modified.IsZero() {
+			b = next
+		}
+	}
 	switch {
-	case c.fileOrder == source.ByName, f.modified.Before(next.modified):
+	case c.fileOrder == source.ByName, a.modified.Before(b.modified):
 		return false
-	case c.fileOrder == source.ByTime && f.modified.After(next.modified):
+	case c.fileOrder == source.ByTime && a.modified.After(b.modified):
 		return true
 	}
-	return !namesTellOrder(cmp.Or(c.renamed[f], f), next)
+	return !namesTellOrder(a, b)
 }
 
 // misorder is two files in the order in which they are added, although the first may be the newer one.
@@ -86,7 +93,7 @@ func (c *orderChecker) doubtOf(m misorder) manifest.Doubt {
 func (c *orderChecker) doubtOfLate(s *step) manifest.Doubt {
 	f, later := s.file, s.precedes
 	isOrderGiven := c.fileOrder != "" || !c.folder.givesOrder()
-	if isOrderGiven || f.modified.Before(later.modified) || namesTellOrder(c.folder.firstName(f, s.note), later) {
+	if isOrderGiven || f.modified.Before(cmp.Or(c.firstRead[later], later).modified) || namesTellOrder(c.folder.firstName(f, s.note), later) {
 		return lateFile(f, later)
 	}
 	reason := fmt.Sprintf("%s sorts before %s but came after it, and the names do not tell which is newer", f.Name, later.Name)
@@ -160,45 +167,45 @@ func firstOfOneWriter(open []misorder) *misorder {
 }
 
 // readSince returns the listed files that the topic has read, and that were written after one of some new files. The time of a
-// file that was moved or touched says nothing, unless the move has kept it.
+// file that was moved or touched says nothing, unless the topic knows the earlier one.
 func (c *orderChecker) readSince(files []*File, all []step) (read []*File) {
 	oldest := slices.MinFunc(files, compareTimes)
 	for i := range all {
 		s := &all[i]
-		hasItsTime := s.note == note{} || c.renamed[s.file] != nil
-		if s.isUpToDate && hasItsTime && s.file.modified.After(oldest.modified) {
+		asRead := c.firstRead[s.file]
+		if asRead == nil && s.note == (note{}) {
+			asRead = s.file
+		}
+		if s.isUpToDate && asRead != nil && asRead.modified.After(oldest.modified) {
 			read = append(read, s.file)
 		}
 	}
-	slices.SortStableFunc(read, compareTimes)
+	slices.SortStableFunc(read, func(a, b *File) int { return compareTimes(cmp.Or(c.firstRead[a], a), cmp.Or(c.firstRead[b], b)) })
 	return read
 }
 
-// findRenamed returns stand-ins for the first paths of the local files that were moved with their times, if those are later than the time
-// of a file to add. Only the full inventory tells such a move from a copy, whose time is that of the move.
-func (p *planner) findRenamed(adding []*step) (map[*File]*File, error) {
+// findMovedSince returns orderChecker.firstRead for the local files that may have been written after a file to add.
+func (p *planner) findMovedSince(adding []*step) (map[*File]*File, error) {
 	if len(adding) == 0 {
 		return nil, nil
 	}
 	oldest := slices.MinFunc(filesOf(adding), compareTimes)
-	renamed := make(map[*File]*File)
+	var moved []*File
 	for i := range p.steps {
 		s := &p.steps[i]
 		isLater := s.isUpToDate && s.file.isLocal && s.file.modified.After(oldest.modified)
-		if !isLater || (s.From == "" && !routeOf(s.file).isArchived) { // the summary keeps no notes
+		if !isLater || s.file.isOfDMS() { // the names of DMS tell their order
 			continue
 		}
-		if err := p.takeFullInventory(); err != nil {
-			return nil, err
-		}
-		k := p.full.listed[s.file]
-		if k == nil || k.note != (note{From: k.From}) {
-			continue
-		}
-		first := p.full.byKey[p.set.key(k.From)]
-		if first != nil && first.state.Last.Digest == s.file.stamp {
-			renamed[s.file] = k.delivery.first
+		if s.From != "" || routeOf(s.file).isArchived { // the summary keeps no notes
+			moved = append(moved, s.file)
 		}
 	}
-	return renamed, nil
+	if len(moved) == 0 {
+		return nil, nil
+	}
+	if err := p.takeFullInventory(); err != nil {
+		return nil, err
+	}
+	return p.full.asFirstRead(p.set, moved), nil
 }
