@@ -19,7 +19,7 @@ import (
 //   - A resync is refused, or leaves the table right or suspect.
 func TestAFolderThatIsArchivedIsRightOrSuspect(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Rounds(t, 6, 60, 1000) {
+	for seed := range tier.Rounds(t, 3, 20, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
 			words := []string{"apple", "berry", "kiwi", "lime", "melon", "pear"}

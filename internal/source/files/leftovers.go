@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -21,7 +22,7 @@ import (
 // findLeftOvers sets p.leftOvers. It follows planMoves, because a move in a bucket renews the time of a file, and comes before addReload.
 func (p *planner) findLeftOvers(pending []*step) error {
 	p.leftOvers = make(map[*File]leftOver)
-	if !slices.ContainsFunc(pending, func(s *step) bool { return s.file.isOfDMS() }) {
+	if p.followAllLoads(pending) {
 		return nil
 	}
 	files := slices.DeleteFunc(slices.Clone(p.listing), func(f *File) bool { return !f.isOfDMS() })
@@ -62,6 +63,29 @@ func (p *planner) findLeftOvers(pending []*step) error {
 		return err
 	}
 	return p.findLeftOvers(pending)
+}
+
+// followAllLoads reports whether the pending files of DMS are only changes that are no older than any listed part. That is the usual
+// cycle, which has no left-over file to add and no load that could show one.
+func (p *planner) followAllLoads(pending []*step) bool {
+	var oldest time.Time
+	for _, s := range pending {
+		if s.file.isFullLoad() {
+			return false
+		}
+		if !s.file.isChangeFile() {
+			continue
+		}
+		for _, at := range []time.Time{s.file.modified, s.file.writtenAt()} {
+			if at.IsZero() {
+				return false
+			}
+			if oldest.IsZero() || at.Before(oldest) {
+				oldest = at
+			}
+		}
+	}
+	return oldest.IsZero() || !slices.ContainsFunc(p.listing, func(f *File) bool { return f.modified.After(oldest) && f.isFullLoad() })
 }
 
 // byTable groups files of DMS by the folders of their tables. A file that was moved within the source stays in its table.
