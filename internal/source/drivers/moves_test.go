@@ -395,6 +395,27 @@ func TestAResyncByTimeNeedsTheTimesOfMovedFiles(t *testing.T) {
 	f.lacks("the time that", true)
 }
 
+func TestNewNamesGiveAResyncTheOrderOfFiles(t *testing.T) {
+	t.Parallel()
+	f := localFolder(t)
+	f.put("berry.csv", "id,v|1,new|", "apple.csv", "id,v|1,old|")
+	f.cycle("1=new", manifest.DoubtFileOrder)
+	f.rename("apple.csv", "part-1.csv")
+	f.rename("berry.csv", "part-2.csv")
+	f.lacks("", false)
+}
+
+func TestTheNextDateOfAnotherWriterIsNoMove(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put("base.csv", "id,v|1,a|", "eu/2026-01-01.csv", "id,v|1,b|")
+		f.cycle("1=b")
+		f.remove("base.csv")
+		f.put("us/2026-01-02.csv", "id,v|1,a|")
+		f.cycle("1=a")
+	})
+}
+
 func TestAFileThatIsCopiedToAFolderBesideItsOwnAddsNothing(t *testing.T) {
 	t.Parallel()
 	inFolders(t, func(f *folder) {

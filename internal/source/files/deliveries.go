@@ -96,23 +96,22 @@ func (full *fullInventory) namesIn(folder inputFolder) (names []*File) {
 	return names
 }
 
-// asFirstRead returns stand-ins for those of some listed files that were moved, and still count. Each has the path and the time that the
-// file had before. The time is zero if it is unknown, as for all objects.
-func (full *fullInventory) asFirstRead(set setName, files []*File) map[*File]*File {
-	found := make(map[*File]*File)
+// timesBeforeMove returns the modification times under which the topic first read those of some listed files that were moved, and have not
+// been written since. A time is zero if it is unknown, as for all objects.
+func (full *fullInventory) timesBeforeMove(set setName, files []*File) map[*File]time.Time {
+	times := make(map[*File]time.Time)
 	for _, f := range files {
 		k := full.listed[f]
-		if k == nil || k.From == "" || k.note != (note{From: k.From}) {
+		if k == nil || k.From == "" || k.note != (note{From: k.From}) || k.state.Last != f.fingerprint() {
 			continue
 		}
-		was := *k.delivery.first
+		times[f] = time.Time{}
 		first := full.byKey[set.key(k.From)]
-		if f.isLocal && first != nil && first.state.Last.Line == f.Size { // it has not grown since
-			was.modified = time.Unix(0, int64(first.state.Last.Digest))
+		if f.isLocal && first != nil && first.state.Last.Line == f.Size { // it has not grown before the move
+			times[f] = time.Unix(0, int64(first.state.Last.Digest))
 		}
-		found[f] = &was
 	}
-	return found
+	return times
 }
 
 // hasChanges reports whether the topic has rows of a change file of DMS.

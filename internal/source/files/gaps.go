@@ -126,7 +126,7 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	}
 	gaps.Lost, gaps.HasHoles = g.lostFiles()
 	if !gaps.HasHoles && g.folder.givesOrder() && !topic.EventTimeOrder {
-		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe, firstRead: g.known.asFirstRead(g.set, g.listing)}
+		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe, timesBeforeMove: g.known.timesBeforeMove(g.set, g.listing)}
 		found, err := order.findMisordered(nil, g.listing)
 		if err != nil {
 			return gaps, err
@@ -235,10 +235,8 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 		if i := slices.IndexFunc(names, func(name *File) bool { return isGone[name] }); i >= 0 {
 			return names[i].Name, true
 		}
-		firstRead := g.known.asFirstRead(g.set, g.listing)
-		hasLostItsTime := func(f *File) bool {
-			return wasMoved(f) && (firstRead[f] == nil || !firstRead[f].modified.Equal(f.modified))
-		}
+		times := g.known.timesBeforeMove(g.set, g.listing)
+		hasLostItsTime := func(f *File) bool { return wasMoved(f) && !times[f].Equal(f.modified) }
 		if i := slices.IndexFunc(g.listing, hasLostItsTime); i >= 0 {
 			return "the time that " + g.listing[i].Name + " had before it was moved", true
 		}

@@ -22,7 +22,7 @@ type orderChecker struct {
 	probe     probe
 	summary   *summary // has the high-water mark, and counts the imports of parallel writers
 
-	firstRead map[*File]*File // of files that were moved; see fullInventory.asFirstRead
+	timesBeforeMove map[*File]time.Time // see fullInventory.timesBeforeMove
 }
 
 func compareTimes(a, b *File) int { return a.modified.Compare(b.modified) }

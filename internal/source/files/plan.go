@@ -258,7 +258,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 		}
 	}
 	p.markLeftOvers()
-	if order.firstRead, err = p.findMovedSince(pending); err != nil {
+	if order.timesBeforeMove, err = p.findMovedSince(pending); err != nil {
 		return nil, err
 	}
 	if err := order.findDoubts(pending, p.steps, p.reload); err != nil {
@@ -358,13 +358,20 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 		isSibling := areSiblings(mark, at)
 		mayBeFiledAway := routeOf(at).isArchived || (!isSibling && isFiledAway(mark, at))
 		isOlderThanMark := f.isLocal && f.stamp <= stateOfMark.Last.Digest
-		isRelabeled := hasOtherWord(mark.Base(), at.Base()) || routeOf(mark).labels != routeOf(at).labels
+		isRelabeled := hasOtherWord(mark.Base(), at.Base()) || repeatsNumberElsewhere(mark, at)
 		mayBeRenamed := !p.inv.isIntact && (!isSibling || isRelabeled || isOlderThanMark)
 		if s.isLate() || mayBeFiledAway || mayBeRenamed {
 			return false, nil
 		}
 	}
 	return true, nil
+}
+
+// repeatsNumberElsewhere reports whether a file has another label than the high-water mark, and a number that the mark has reached, as
+// sent/1.csv after new/2.csv. Such a file sorts last, unless its number is a date.
+func repeatsNumberElsewhere(mark, f *File) bool {
+	x, y := routeOf(mark), routeOf(f)
+	return x.labels != y.labels && !isDated(y.rest) && !countsBefore(x.rest, y.rest)
 }
 
 // takeFullInventory sets p.full, unless the plan has it already. It gives the files of DMS the notes that the summary does not keep.

@@ -1,10 +1,10 @@
 package files
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
@@ -56,22 +56,34 @@ func countsUp(a, b string) bool {
 	return true
 }
 
+// timeOf returns when a file was written, which is not when it was moved. It returns zero if that is unknown.
+func (c *orderChecker) timeOf(f *File) time.Time {
+	if before, wasMoved := c.timesBeforeMove[f]; wasMoved {
+		return before
+	}
+	return f.modified
+}
+
 // mayBeNewer reports whether a file may be newer than one that is added after it.
 func (c *orderChecker) mayBeNewer(f, next *File) bool {
-	a, b := cmp.Or(c.firstRead[f], f), cmp.Or(c.firstRead[next], next)
-	if a.modified.IsZero() { // the time of its move is later than its own, and objects are usually moved in their order
-		a = f
-		if b.modified.IsZero() {
-			b = next
+	written, nextWritten := c.timeOf(f), c.timeOf(next)
+	_, wasMoved := c.timesBeforeMove[f]
+	if wasMoved && !nextWritten.IsZero() && written.After(nextWritten) {
+		f = c.folder.standIn(f.home() + f.Base()) // its archive does not make it the older one
+	}
+	if written.IsZero() { // the time of its move is later than its own, and objects are usually moved in their order
+		written = f.modified
+		if nextWritten.IsZero() {
+			nextWritten = next.modified
 		}
 	}
 	switch {
-	case c.fileOrder == source.ByName, a.modified.Before(b.modified):
+	case c.fileOrder == source.ByName, written.Before(nextWritten):
 		return false
-	case c.fileOrder == source.ByTime && a.modified.After(b.modified):
+	case c.fileOrder == source.ByTime && written.After(nextWritten):
 		return true
 	}
-	return !namesTellOrder(a, b)
+	return !namesTellOrder(f, next)
 }
 
 // misorder is two files in the order in which they are added, although the first may be the newer one.
@@ -93,7 +105,7 @@ func (c *orderChecker) doubtOf(m misorder) manifest.Doubt {
 func (c *orderChecker) doubtOfLate(s *step) manifest.Doubt {
 	f, later := s.file, s.precedes
 	isOrderGiven := c.fileOrder != "" || !c.folder.givesOrder()
-	if isOrderGiven || f.modified.Before(cmp.Or(c.firstRead[later], later).modified) || namesTellOrder(c.folder.firstName(f, s.note), later) {
+	if isOrderGiven || f.modified.Before(c.timeOf(later)) || namesTellOrder(c.folder.firstName(f, s.note), later) {
 		return lateFile(f, later)
 	}
 	reason := fmt.Sprintf("%s sorts before %s but came after it, and the names do not tell which is newer", f.Name, later.Name)
@@ -172,20 +184,17 @@ func (c *orderChecker) readSince(files []*File, all []step) (read []*File) {
 	oldest := slices.MinFunc(files, compareTimes)
 	for i := range all {
 		s := &all[i]
-		asRead := c.firstRead[s.file]
-		if asRead == nil && s.note == (note{}) {
-			asRead = s.file
-		}
-		if s.isUpToDate && asRead != nil && asRead.modified.After(oldest.modified) {
+		_, wasMoved := c.timesBeforeMove[s.file]
+		if s.isUpToDate && (wasMoved || s.note == note{}) && c.timeOf(s.file).After(oldest.modified) {
 			read = append(read, s.file)
 		}
 	}
-	slices.SortStableFunc(read, func(a, b *File) int { return compareTimes(cmp.Or(c.firstRead[a], a), cmp.Or(c.firstRead[b], b)) })
+	slices.SortStableFunc(read, func(a, b *File) int { return c.timeOf(a).Compare(c.timeOf(b)) })
 	return read
 }
 
-// findMovedSince returns orderChecker.firstRead for the local files that may have been written after a file to add.
-func (p *planner) findMovedSince(adding []*step) (map[*File]*File, error) {
+// findMovedSince returns orderChecker.timesBeforeMove for the local files that may have been written after a file to add.
+func (p *planner) findMovedSince(adding []*step) (map[*File]time.Time, error) {
 	if len(adding) == 0 {
 		return nil, nil
 	}
@@ -207,5 +216,5 @@ func (p *planner) findMovedSince(adding []*step) (map[*File]*File, error) {
 	if err := p.takeFullInventory(); err != nil {
 		return nil, err
 	}
-	return p.full.asFirstRead(p.set, moved), nil
+	return p.full.timesBeforeMove(p.set, moved), nil
 }

@@ -227,13 +227,24 @@ func TestALoadOfOnePartitionedShardIsRefused(t *testing.T) {
 }
 
 func TestALoadOfOneShardKeepsAShardThatHasOnlyChanges(t *testing.T) {
-	w := newWorld(t, dmsOptions)
-	names, err := w.runs("9 eu/LOAD00000001.csv 1,1", "8 eu/C U,1,5", "7 us/C I,2,6")
-	w.Must(err)
-	w.removes(names...)
-	_, err = w.runs("1 eu/LOAD00000001.csv 1,10")
-	w.Equal("is refused", errors.Is(err, ingest.ErrDeletes), true)
-	w.has("n", "1=5 2=6")
+	for name, between := range map[string][]string{
+		"at once": nil, "after another load": {"6 eu/LOAD00000001.csv 1,2"}, "with archived changes": {"6 archive/C U,1,2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dmsOptions)
+			names, err := w.runs("9 eu/LOAD00000001.csv 1,1", "8 eu/C U,1,2")
+			w.Must(err)
+			w.removes(names[1])
+			more, err := w.runs(between...)
+			w.Must(err)
+			last, err := w.runs("5 us/C I,2,6")
+			w.Must(err)
+			w.removes(append(more, last...)...)
+			_, err = w.runs("1 eu/LOAD00000001.csv 1,10")
+			w.Equal("is refused", errors.Is(err, ingest.ErrDeletes), true)
+			w.has("n", "1=2 2=6")
+		})
+	}
 }
 
 func TestALoadReplacesTheChangesOfAnEarlierFolderWithADoubt(t *testing.T) {
