@@ -2,15 +2,13 @@ package compactor
 
 import (
 	"context"
-	"errors"
-	"iter"
 	"slices"
 	"sort"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ledgerfold/ledgerfold/internal/value/partial"
+	"github.com/ledgerfold/ledgerfold/internal/topic/members"
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -47,14 +45,13 @@ func (f *wholeRowFilter) donated() (_ map[string]bool, isKnown bool) {
 // Accepts implements segments.CopyFilter.
 func (f *wholeRowFilter) Accepts(block *segments.Rows, rows []int) bool {
 	shapes := block.Shapes()
-	isWhole := func(row int) bool { return !shapes.Has(row) && block.Kind(row) != segments.KindTombstone }
-	if slices.ContainsFunc(rows, isWhole) || shred.AnyTexts(shapes, partial.MayBeUnavailable) {
+	if !members.AreInShapes(block, slices.Values(rows)) {
 		return false
 	}
-	members := -1
-	haveSameCount := shred.EachShape(shapes, upTo(block.Len()), func(names [][]byte) bool {
-		isSame := members < 0 || members == len(names)
-		members = len(names)
+	count := -1
+	haveSameCount := shred.EachShape(shapes, members.UpTo(block.Len()), func(names [][]byte) bool {
+		isSame := count < 0 || count == len(names)
+		count = len(names)
 		return isSame
 	})
 	if !haveSameCount { // so the block has updates, and the names of the donors need not be read
@@ -88,7 +85,7 @@ func (m *merger) donatedMembers(ctx context.Context) (_ map[string]bool, isKnown
 
 	var mu sync.Mutex
 	names := make(map[string]bool)
-	add := func(more [][]byte) bool {
+	add := func(more [][]byte) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, name := range more {
@@ -96,55 +93,19 @@ func (m *merger) donatedMembers(ctx context.Context) (_ map[string]bool, isKnown
 				names[string(name)] = true
 			}
 		}
-		return true
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(m.policy.smallRequests())
 	for place, isWanted := range hasDonor {
-		if isWanted != nil {
-			g.Go(func() error { return eachMembers(ctx, m.fold.sources[place].file, isWanted, add) })
+		var blocks []int
+		for i := range isWanted {
+			if isWanted[i] {
+				blocks = append(blocks, i)
+			}
+		}
+		if blocks != nil {
+			g.Go(func() error { return members.Each(ctx, m.fold.sources[place].file, blocks, add) })
 		}
 	}
 	return names, g.Wait() == nil
-}
-
-// errNotShredded says that only the text of a value tells its members.
-var errNotShredded = errors.New("a value is not in columns")
-
-// eachMembers calls do with the names of the members of the rows in some blocks of a file.
-func eachMembers(ctx context.Context, file *segments.File, isWanted []bool, do func([][]byte) bool) error {
-	var blocks []int
-	for i, b := range file.Blocks() {
-		if isWanted[i] && !b.IsShredded {
-			return errNotShredded
-		}
-		if isWanted[i] {
-			blocks = append(blocks, i)
-		}
-	}
-	for e, err := range file.Project(ctx, blocks, segments.Projection{Member: func(string) bool { return false }}) {
-		if err != nil {
-			return err
-		}
-		shapes := e.Shapes()
-		rows := upTo(e.Len)
-		if shapes == nil || !shred.EachShape(shapes, rows, do) {
-			return errNotShredded
-		}
-		for row := range rows {
-			if !shapes.Has(row) && e.HasValue(row) {
-				value, _ := e.Value(row, nil) // a whole one has no error
-				do(partial.Names(value))
-			}
-		}
-	}
-	return nil
-}
-
-// upTo yields the numbers from 0 to n-1.
-func upTo(n int) iter.Seq[int] {
-	return func(yield func(int) bool) {
-		for i := 0; i < n && yield(i); i++ {
-		}
-	}
 }

@@ -87,6 +87,18 @@ func (r Rows) All(ctx context.Context, cols segments.Columns) iter.Seq2[*Row, er
 	}
 }
 
+// Files returns the files that have the rows, in order.
+func (r Rows) Files(ctx context.Context) (files []*segments.File, _ error) {
+	for _, p := range r.parts {
+		file, err := p.open(ctx)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file)
+	}
+	return files, nil
+}
+
 // omissionOf returns what a row of the record lacks, or nil.
 func (o *origin) omissionOf(m *segments.Message) *record.Omission {
 	if o.omissions == nil || m.Kind != segments.KindMessage || m.Key == nil {

@@ -7,6 +7,7 @@
 //	unsent.go    applies that rule to a segment, and marks the values that it cannot be sure of
 //	late.go      corrects that choice behind an event that came late, under order=event_time
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
+//	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
 //	nulls.go     leaves the null after a delete out of an event table
 //	truncate.go  the keys that a TRUNCATE deletes
@@ -32,6 +33,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/members"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -44,6 +46,7 @@ type Stage struct {
 	order     *order.Checker
 	maxMemory int64
 	deletes   *deleteFilter // nil until a segment needs it
+	members   members.Known
 }
 
 // NewStage returns the stage for a run. The runs of one import can share a checker; if it is nil, the run has its own.
@@ -133,6 +136,10 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	needs := d.needsOfFold(rows.Base)
 	if !d.hasOmissions && needs.isNone() {
+		return false, nil
+	}
+	onlyRemovesFields := !d.hasOmissions && needs == onlyRemovingFields
+	if onlyRemovesFields && d.replacesWholeRows(ctx, rows) {
 		return false, nil
 	}
 	values := &values{room: d.run.SegmentBytes()}

@@ -28,6 +28,8 @@ type needs struct {
 	checksSnapshot bool
 }
 
+var onlyRemovingFields = needs{removesFields: true}
+
 func (n needs) isNone() bool { return n == needs{} }
 
 // held follows what some keys hold while the rows of a segment are applied to them, under the fold of the topic.

@@ -1,9 +1,13 @@
 package change_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/count"
 )
 
 func TestADeleteWithoutAnEventTimeTakesThatOfItsRow(t *testing.T) {
@@ -32,6 +36,35 @@ func TestUnderAPartialFoldAnEventStillReplacesTheWholeRow(t *testing.T) {
 			to.Fatalf("got %d rows: %s", len(rows), rows[0].Value)
 		}
 	})
+}
+
+func TestUnderAPartialFoldOnlyAnEventThatLacksAMemberGetsADelete(t *testing.T) {
+	wide := func(step, id int) event { return update(step, id, "A").with(`"n":1`) }
+	checkLogs(t, []string{"fold=partial"}, []logCase{
+		{"the same members", []event{wide(1, 1), remove(2, 2), wide(3, 1)}, "1=A, 2 deleted, 1=A"},
+		{"a new member", []event{insert(1, 1, "A"), wide(2, 1)}, "1=A, 1=A"},
+		{"a dropped member", []event{wide(1, 1), remove(2, 2), update(3, 1, "B")}, "1=A, 2 deleted, 1 deleted, 1=B"},
+		{"a renamed member", []event{wide(1, 1), update(2, 1, "B").with(`"m":1`)}, "1=A, 1 deleted, 1=B"},
+		{"a member of another key", []event{wide(1, 2), insert(2, 1, "A"), update(3, 1, "B")}, "2=A, 1=A, 1=B"},
+	})
+}
+
+func TestUnderAPartialFoldWholeEventsReadNoStoredValues(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	updates := func(step int) (events []event) {
+		for id := range 2000 {
+			events = append(events, update(step, id, fmt.Sprintf("%x", r.Perm(200))))
+		}
+		return events
+	}
+	to := newTopic(t, "fold=partial")
+	to.send(updates(1)...)
+	stored, counted := to.Head().OriginalTotals().Bytes, count.New(to.Store)
+	_, err := ingest.Run(t.Context(), to.Through(counted), linesOf(updates(2)), to.settings)
+	to.Must(err)
+	if read := counted.Snapshot().BytesRead; read > stored/2 {
+		t.Errorf("the import has read %d of %d stored bytes", read, stored)
+	}
 }
 
 func TestUnderAPartialFoldAMessageThatIsMergedIntoAMarkedRowIsMarked(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/members"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,12 +20,13 @@ import (
 
 // Under most folds the rows of a history are the messages of its origin as they are, apart from repeated deletes. So a large original needs
 // no conversion row by row. If all its rows stay, its two objects are copied. Otherwise those that stay are copied by columns.
+// Under fold=partial the same holds for an original whose values have all members of the earlier rows.
 
 // copyable returns the originals within a range whose rows can be copied, in order. from is the cursor of the history.
 func (r *rows) copyable(ctx context.Context, from manifest.Origin, through segments.Position) ([]*manifest.Segment, error) {
 	m := r.log.version
 	rule := fold.Of(m.Settings)
-	isAsSent := fold.IsPlain(m) || (rule.ByEvent() && !rule.HadOthers(m) && m.RebuiltIn == 0)
+	isAsSent := fold.IsPlain(m) || ((rule.ByEvent() || rule.Merges()) && !rule.HadOthers(m) && m.RebuiltIn == 0)
 	if !isAsSent || len(m.History.EarlierFolds) > 0 || r.expiredBefore > 0 || r.head.Settings.Layout != segments.LayoutColumns {
 		return nil, nil
 	}
@@ -106,6 +108,34 @@ func (o *original) remakeIndex(ctx context.Context) error {
 		o.index, o.Info.Index = index, info
 	}
 	return err
+}
+
+// needsMerging reports whether a row of the history may differ from its message in an original, which follows the written segments.
+// Those have all earlier rows, since no row of such a history expires.
+func (r *rows) needsMerging(ctx context.Context, s *original) bool {
+	if !fold.Of(r.log.version.Settings).Merges() || s.err != nil {
+		return false
+	}
+	whole, ok := members.WholeOf(ctx, s.file)
+	return !ok || !r.members.AreReplacedBy(ctx, whole, r.history, r.written) || mayHaveOverwrites(ctx, s.file)
+}
+
+// mayHaveOverwrites reports whether a delete of a file may share its entry; see beginsOverwrite.
+func mayHaveOverwrites(ctx context.Context, file *segments.File) bool {
+	if file.Info().Counts.Tombstones == 0 {
+		return false
+	}
+	for rows, err := range file.ScanAll(ctx, segments.Headers) {
+		if err != nil {
+			return true
+		}
+		for i := range rows.Len() {
+			if rows.Kind(i) == segments.KindTombstone && rows.Position(i) != rows.Position(i).EntryPosition() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // copyOriginal stores the rows of an original as one segment.

@@ -23,19 +23,19 @@ import (
 
 // With layout=rows, nothing is copied by columns or whole, neither by a history nor by a compaction. So it is the oracle for both.
 func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
-	copiedWhole := 0
+	copiedWhole := make(map[string]int)
 	for seed := range uint64(tier.Rounds(t, 8, 60, 600)) {
-		got, whole := play(t, seed, "layout=columns")
-		want, _ := play(t, seed, "layout=rows")
+		got, fold, whole := play(t, seed, "layout=columns")
+		want, _, _ := play(t, seed, "layout=rows")
 		for i := range max(len(got), len(want)) {
 			if i == min(len(got), len(want)) || got[i] != want[i] {
 				t.Fatalf("seed %d: got %q, want %q", seed, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
 			}
 		}
-		copiedWhole += whole
+		copiedWhole[fold] += whole
 	}
-	if copiedWhole == 0 {
-		t.Error("no original was copied whole")
+	if copiedWhole["fold=last"]+copiedWhole["order=event_time"] == 0 || copiedWhole["fold=partial"] == 0 {
+		t.Errorf("too few originals were copied whole: %v", copiedWhole)
 	}
 }
 
@@ -46,10 +46,11 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// play runs some cycles. It returns the rows of the topic and of its history after each, and how many originals the history has copied whole.
-func play(t *testing.T, seed uint64, layout string) (seen []string, whole int) {
+// play runs some cycles. It returns the rows of the topic and of its history after each, the fold, and how many originals the history
+// has copied whole.
+func play(t *testing.T, seed uint64, layout string) (seen []string, fold string, whole int) {
 	ctx, r := t.Context(), rand.New(rand.NewPCG(seed, 98))
-	fold := []string{"fold=last", "fold=last", "order=event_time", "fold=partial", "fold=partial"}[r.IntN(5)]
+	fold = []string{"fold=last", "fold=last", "order=event_time", "fold=partial", "fold=partial"}[r.IntN(5)]
 	set := []string{layout, fold, "batch_bytes=2048", fmt.Sprint("segment_bytes=", 32<<10<<r.IntN(4))}
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	origin := must(manifest.Create(ctx, new(mem.Store), manifest.NewTopic{Name: "t", Set: set}, manifest.Env{Now: func() time.Time { return now }}))
@@ -84,7 +85,7 @@ func play(t *testing.T, seed uint64, layout string) (seen []string, whole int) {
 			whole++
 		}
 	}
-	return seen, whole
+	return seen, fold, whole
 }
 
 // drawRows returns lines whose keys come several times. Some files have deletes, or rows that lack a member or have another one.

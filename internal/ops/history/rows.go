@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/internal/topic/members"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -20,6 +21,7 @@ type rows struct {
 	written       []*manifest.Segment // in order
 	maxBytes      int64               // of a chunk, of its previous rows, and of a segment
 	expiredBefore segments.Millis     // older rows are left out
+	members       members.Known       // of written
 }
 
 // batch has the rows of the changes through an entry of the origin.
@@ -59,6 +61,10 @@ func (r *rows) convert(ctx context.Context, from manifest.Origin, through segmen
 			if err := r.convertMessages(ctx, from, s.Range.After, done); err != nil {
 				return err
 			}
+			from.Through = s.Range.After
+		}
+		if r.needsMerging(ctx, s) {
+			continue
 		}
 		b, err := r.copyOriginal(ctx, s)
 		if err != nil {

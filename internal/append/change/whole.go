@@ -1,0 +1,38 @@
+package change
+
+import (
+	"context"
+
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/topic/members"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// replacesWholeRows reports whether no event of a segment can need a delete before it under fold=partial. An event needs one if it lacks
+// a member of its key's row, which otherwise takes a lookup of each key. But the events of a table all have the same members until a
+// column is dropped. It leaves errors to the lookups.
+func (d *draft) replacesWholeRows(ctx context.Context, rows appender.Rows) bool {
+	files, err := rows.Files(ctx)
+	if err != nil {
+		return false
+	}
+	base := rows.Base
+	hasOpenTxn := base.Last.EntryPosition().After(base.MaxRead)
+	for _, file := range files {
+		hasOpenTxn = hasOpenTxn || file.Info().Counts.InTxn > 0
+	}
+	if hasOpenTxn && rows.HasUndecided { // see held
+		return false
+	}
+	whole, ok := members.WholeOf(ctx, files...)
+	if !ok {
+		return false
+	}
+	compacted, err := manifest.Collect(base.Compacted(ctx, manifest.All))
+	if err != nil {
+		return false
+	}
+	originals, err := manifest.Collect(base.Originals(ctx, segments.Range{After: base.Horizon, Through: base.Last}))
+	return err == nil && d.members.AreReplacedBy(ctx, whole, d.run.Topic(), append(compacted, originals...))
+}
