@@ -327,6 +327,9 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 	s.match.Options = o
 	s.env.Store, s.env.Topics = s.store, manifest.Env{Now: r.env.Topics.Now, Sleep: r.env.Topics.Sleep, MaxMemory: r.env.Topics.MaxMemory, Pages: r.env.Topics.Pages}
 	s.env.ResyncOf, s.env.OnKeyChange, s.env.Omit = base, source.RekeyOrReplace, sieve.omits
+	if o.Snapshot && base.ErasedIn == 0 { // an export has no records that were held back, so its rows can come in batches
+		s.env.Omit = nil
+	}
 	s.env.RejectsOf = &source.RejectsOf{Topic: r.topic, Env: r.env}
 	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back
 		s.env.RejectsOf.Topic = nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
@@ -70,6 +71,36 @@ func (f *folder) want(view readerlib.View, want string) {
 	}
 	if got, doubts := strings.Join(rows, " "), f.topic.Head().Doubts; got != want || len(doubts) > 0 {
 		f.Fatalf("got %q with the doubts %v, want %q", got, doubts, want)
+	}
+}
+
+func TestAResyncReadsAnExportInBatchesUnlessAKeyWasErased(t *testing.T) {
+	const count = 20_000
+	var rows []string
+	for id := range count {
+		rows = append(rows, fmt.Sprint("key-", id, ",1"))
+	}
+	f := newFolder(t)
+	f.write("export.csv", strings.Join(rows, " "))
+	match := f.match()
+	match.Options.Files, match.Options.Snapshot = []string{filepath.Join(f.dir, "export.csv")}, true
+	_, err := match.Import(t.Context(), f.env(), f.topic.Topic)
+	f.topic.Must(err)
+	compare := func() (unchanged, added, inBatches int64) {
+		env := f.env()
+		env.Paths = new(record.Paths)
+		r, err := resync.Run(t.Context(), env, match, f.topic.Topic, resync.Options{DryRun: true})
+		f.topic.Must(err)
+		return r.Unchanged, r.Added, env.Paths.Counts().InBatches
+	}
+	if unchanged, _, inBatches := compare(); unchanged != count || inBatches < count/2 {
+		t.Errorf("%d rows are unchanged, and %d came in batches", unchanged, inBatches)
+	}
+
+	_, err = erase.Keys(t.Context(), f.topic.Topic, [][]byte{[]byte("key-15000")}, erase.Settings{})
+	f.topic.Must(err)
+	if unchanged, added, _ := compare(); unchanged != count-1 || added != 0 {
+		t.Errorf("after an erasure, %d rows are unchanged and %d added", unchanged, added)
 	}
 }
 
