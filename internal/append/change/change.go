@@ -138,8 +138,8 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	if !d.hasOmissions && needs.isNone() {
 		return false, nil
 	}
-	onlyRemovesFields := !d.hasOmissions && needs == onlyRemovingFields
-	if onlyRemovesFields && d.replacesWholeRows(ctx, rows) {
+	hasWholeRows := needs == onlyRemovingFields && d.replacesWholeRows(ctx, rows)
+	if hasWholeRows && !d.hasOmissions {
 		return false, nil
 	}
 	values := &values{room: d.run.SegmentBytes()}
@@ -149,6 +149,7 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 		earlier: newEarlier(d.run.Topic(), values, d.run.SegmentBytes()),
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
+	c.held.hasWholeRows = hasWholeRows
 	isRewritten, err := c.run(ctx, edit, add)
 	if c.isReading && (errors.Is(err, readerlib.ErrSnapshotExpired) || errors.Is(err, objstore.ErrNotFound)) {
 		return false, fmt.Errorf("%w: look up the older rows: %v", manifest.ErrConflict, err) // their files were deleted meanwhile

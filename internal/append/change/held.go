@@ -43,6 +43,7 @@ type held struct {
 	earlier      *earlier
 	rule         fold.Rule
 	hasUndecided bool // see appender.Rows
+	hasWholeRows bool // see draft.replacesWholeRows
 
 	byKey  map[string]*holding
 	wanted []*key // whose stored rows are needed, in the order of the segment, which keeps neighbours in one lookup
@@ -133,7 +134,8 @@ func (h *held) index(row *appender.Row) {
 			delete(h.hasTimedDelete, string(row.Key))
 		}
 	}
-	isOverwrite := h.removesFields && row.Event != format.NoEvent
+	mayLackFields := !h.hasWholeRows || row.Omission != nil
+	isOverwrite := h.removesFields && row.Event != format.NoEvent && mayLackFields
 	isCheckedRow := h.checksSnapshot && isSnapshotRow(row.IsChange, row.Event)
 	mayLoseMarked := h.rule.Keeps() && row.Omission != nil
 	if !deletes && (isOverwrite || h.passesMarks || isCheckedRow || mayLoseMarked) {

@@ -45,6 +45,9 @@ func TestUnderAPartialFoldOnlyAnEventThatLacksAMemberGetsADelete(t *testing.T) {
 		{"a new member", []event{insert(1, 1, "A"), wide(2, 1)}, "1=A, 1=A"},
 		{"a dropped member", []event{wide(1, 1), remove(2, 2), update(3, 1, "B")}, "1=A, 2 deleted, 1 deleted, 1=B"},
 		{"a renamed member", []event{wide(1, 1), update(2, 1, "B").with(`"m":1`)}, "1=A, 1 deleted, 1=B"},
+		{"unsent columns", []event{wide(1, 1), wide(2, 2), update(3, 1, unsent).with(`"n":2`)}, "1=A, 2=A, 1=A"},
+		{"a dropped member beside unsent ones", []event{wide(1, 1), wide(2, 2), update(3, 1, unsent)}, "1=A, 2=A, 1 deleted, 1=A"},
+		{"a member of an incomplete row", []event{insert(1, 1, "A"), update(2, 1, unsent).with(`"n":2`), update(3, 1, "B")}, "1=A, 1=A, 1 deleted, 1=B"},
 		{"a member of another key", []event{wide(1, 2), insert(2, 1, "A"), update(3, 1, "B")}, "2=A, 1=A, 1=B"},
 	})
 }

@@ -116,7 +116,7 @@ func (r *rows) needsMerging(ctx context.Context, s *original) bool {
 	if !fold.Of(r.log.version.Settings).Merges() || s.err != nil {
 		return false
 	}
-	whole, ok := members.WholeOf(ctx, s.file)
+	whole, ok := members.WholeOf(ctx, nil, s.file)
 	return !ok || !r.members.AreReplacedBy(ctx, whole, r.history, r.written) || mayHaveOverwrites(ctx, s.file)
 }
 

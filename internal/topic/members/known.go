@@ -29,27 +29,68 @@ func (n names) add(list [][]byte) {
 	}
 }
 
+func (n names) contain(others names) bool {
+	for name := range others {
+		if !n[name] {
+			return false
+		}
+	}
+	return true
+}
+
 // shapesPerLookup is how many rows may have their shapes read to spare the lookup of one key. Shapes are far cheaper, but a few changes
 // of a large table must not read all of its segments.
 const shapesPerLookup = 16
 
 // Whole describes some new files whose values all have the same members.
 type Whole struct {
-	names names // nil if there are only deletes
+	names names // nil if there is no complete value
 	rows  int64
 }
 
-// WholeOf reads some files. It reports false if their values differ in their members, or if that is unknown or hidden by an error.
-func WholeOf(ctx context.Context, files ...*segments.File) (w Whole, ok bool) {
+// WholeOf reads some files. It reports false if their values differ in their members, or if that is unknown or hidden by an error. The
+// values at some positions may lack members; that set can be nil.
+func WholeOf(ctx context.Context, incomplete map[segments.Position]bool, files ...*segments.File) (w Whole, ok bool) {
+	ofIncomplete := make(names)
 	for _, file := range files {
 		w.rows += file.Info().Counts.Rows()
 		for block, err := range file.ScanAll(ctx, segments.Typed) {
-			if err != nil || !hasExactly(block, &w.names) {
+			if err != nil || !AreInShapes(block, UpTo(block.Len())) {
+				return Whole{}, false
+			}
+			if block.Shapes() == nil {
+				continue
+			}
+			var complete, others []int
+			for row := range block.Len() {
+				if incomplete[block.Position(row)] {
+					others = append(others, row)
+				} else {
+					complete = append(complete, row)
+				}
+			}
+			if !shred.EachShape(block.Shapes(), slices.Values(complete), w.hasExactly) {
+				return Whole{}, false
+			}
+			addAll := func(list [][]byte) bool {
+				ofIncomplete.add(list)
+				return true
+			}
+			if !shred.EachShape(block.Shapes(), slices.Values(others), addAll) {
 				return Whole{}, false
 			}
 		}
 	}
-	return w, true
+	return w, w.names.contain(ofIncomplete)
+}
+
+// hasExactly reports whether a value has the members of the others. The first value sets those.
+func (w *Whole) hasExactly(list [][]byte) bool {
+	if w.names == nil {
+		w.names = make(names)
+		w.names.add(list)
+	}
+	return len(list) == len(w.names) && !slices.ContainsFunc(list, func(name []byte) bool { return !w.names[string(name)] })
 }
 
 // AreReplacedBy reports whether some new values have every member of all values in some segments of the topic. It reports false if that
@@ -63,13 +104,8 @@ func (k *Known) AreReplacedBy(ctx context.Context, w Whole, topic *manifest.Topi
 	}
 	for _, segment := range stored {
 		older := k.namesOf(ctx, topic, segment)
-		if older == nil {
+		if older == nil || !w.names.contain(older) {
 			return false
-		}
-		for name := range older {
-			if !w.names[name] {
-				return false
-			}
 		}
 	}
 	return true
@@ -87,21 +123,6 @@ func (k *Known) mayRead(stored []*manifest.Segment, newRows int64) bool {
 		}
 	}
 	return unread <= shapesPerLookup*k.newRows
-}
-
-// hasExactly reports whether all values of a block have some members and no others. If those are nil, the first value sets them.
-func hasExactly(block *segments.Rows, wanted *names) bool {
-	rows := UpTo(block.Len())
-	if !AreInShapes(block, rows) {
-		return false
-	}
-	return block.Shapes() == nil || shred.EachShape(block.Shapes(), rows, func(list [][]byte) bool {
-		if *wanted == nil {
-			*wanted = make(names)
-			wanted.add(list)
-		}
-		return len(list) == len(*wanted) && !slices.ContainsFunc(list, func(name []byte) bool { return !(*wanted)[string(name)] })
-	})
 }
 
 // namesOf returns the members of all values of a stored segment, or nil if it cannot tell them.
