@@ -111,13 +111,17 @@ func (o *original) remakeIndex(ctx context.Context) error {
 }
 
 // needsMerging reports whether a row of the history may differ from its message in an original, which follows the written segments.
-// Those have all earlier rows, since no row of such a history expires.
 func (r *rows) needsMerging(ctx context.Context, s *original) bool {
 	if !fold.Of(r.log.version.Settings).Merges() || s.err != nil {
 		return false
 	}
 	whole, ok := members.WholeOf(ctx, nil, s.file)
-	return !ok || !r.members.AreReplacedBy(ctx, whole, r.history, r.written) || mayHaveOverwrites(ctx, s.file)
+	if !ok || !r.writtenMembers.AreReplacedBy(ctx, whole, r.history, r.written) {
+		return true
+	}
+	// The compacted rows of the origin can have members of rows that have expired in the history.
+	folded, err := manifest.Collect(r.log.version.Compacted(ctx, s.Range))
+	return err != nil || !r.foldedMembers.AreReplacedBy(ctx, whole, r.log.topic, folded) || mayHaveOverwrites(ctx, s.file)
 }
 
 // mayHaveOverwrites reports whether a delete of a file may share its entry; see beginsOverwrite.

@@ -102,6 +102,44 @@ func drawRows(r *rand.Rand) (lines []byte) {
 	return lines
 }
 
+func TestAHistoryHasTheMembersOfRowsThatHaveExpiredInIt(t *testing.T) {
+	ctx, now := t.Context(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	topic := manifest.NewTopic{Name: "t", Set: []string{"fold=partial", "segment_bytes=64KiB"}}
+	origin := must(manifest.Create(ctx, new(mem.Store), topic, manifest.Env{Now: func() time.Time { return now }}))
+	if err := history.Start(ctx, origin); err != nil {
+		t.Fatal(err)
+	}
+	kept := must(origin.Sibling(ctx, "t"+manifest.HistorySuffix))
+	add := func(member string) {
+		var lines []byte
+		for i := range 300 {
+			lines = fmt.Appendf(lines, `{"id":%d,%q:1}`+"\n", i, member)
+		}
+		must(ingest.Run(ctx, origin, bytes.NewReader(lines), ingest.Settings{Format: format.Settings{Key: "id"}}))
+		must(compactor.Run(ctx, origin, compactor.Job{}))
+		must(history.Fill(ctx, origin, history.Options{}))
+	}
+	add("old")
+	now = now.Add(48 * time.Hour)
+	for _, setting := range []string{"value_retention=1h", "value_retention=forever"} {
+		was := must(kept.Latest(ctx)).Settings
+		must(kept.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: was, Now: must(was.With(setting))}}))
+		must(compactor.Run(ctx, kept, compactor.Job{}))
+	}
+	add("new")
+
+	rows := 0
+	for m, err := range must(readerlib.Open(ctx, kept, readerlib.Options{View: readerlib.Compacted})).Messages(ctx) {
+		if want := fmt.Sprintf(`{"id":%s,"new":1,"old":1}`, m.Key); err != nil || string(m.Value) != want {
+			t.Fatalf("got %s and %v, want %s", m.Value, err, want)
+		}
+		rows++
+	}
+	if rows != 300 {
+		t.Errorf("the history has %d rows, want 300", rows)
+	}
+}
+
 func TestAHistoryDoesNotCopyADamagedKeyIndex(t *testing.T) {
 	ctx, store := t.Context(), new(mem.Store)
 	origin := must(manifest.Create(ctx, store, manifest.NewTopic{Name: "t", Set: []string{"segment_bytes=1MiB"}}, manifest.Env{}))

@@ -21,7 +21,8 @@ type rows struct {
 	written       []*manifest.Segment // in order
 	maxBytes      int64               // of a chunk, of its previous rows, and of a segment
 	expiredBefore segments.Millis     // older rows are left out
-	members       members.Known       // of written
+
+	writtenMembers, foldedMembers members.Known // of written, and of the compacted segments of the origin
 }
 
 // batch has the rows of the changes through an entry of the origin.

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -15,6 +16,7 @@ import (
 type Known struct {
 	mu       sync.Mutex       // is not held during requests
 	byObject map[string]names // nil for an object whose shapes do not tell them
+	last     names            // of the segment that was read last. The next one shares them if it has the same
 	newRows  int64            // of the job, which pay for reading shapes
 }
 
@@ -151,6 +153,9 @@ func (k *Known) namesOf(ctx context.Context, topic *manifest.Topic, segment *man
 	if k.byObject == nil {
 		k.byObject = make(map[string]names)
 	}
-	k.byObject[segment.Object] = found
+	if found != nil && k.last != nil && maps.Equal(found, k.last) {
+		found = k.last
+	}
+	k.byObject[segment.Object], k.last = found, found
 	return found
 }
