@@ -424,6 +424,14 @@ func TestAFileThatIsCopiedToAFolderBesideItsOwnAddsNothing(t *testing.T) {
 		f.move("new/b1.csv", "sent/b1.csv")
 		f.cycle("1=new")
 	})
+	inFolders(t, func(f *folder) {
+		f.put("a/5.csv", "id,v|1,old|")
+		f.cycle("1=old")
+		f.put("b/2.csv", "id,v|1,new|")
+		f.cycle("1=new")
+		f.move("a/5.csv", "sent/5.csv")
+		f.cycle("1=new")
+	})
 }
 
 func TestGapsAreTheFilesThatAResyncWouldMiss(t *testing.T) {

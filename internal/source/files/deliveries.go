@@ -126,7 +126,10 @@ func (d *delivery) isListed() bool {
 
 // hasVanished reports whether the file exists under none of its paths, not even outside the listing.
 func (d *delivery) hasVanished(probe probe) bool {
-	return !slices.ContainsFunc(d.paths, func(k *knownPath) bool { return k.listed != nil || !probe.isGone(k.id) })
+	return !slices.ContainsFunc(d.paths, func(k *knownPath) bool {
+		wasGoneAtReload := k.IsSuperseded && k.state.Last == (manifest.Fingerprint{}) // so any file with that path is another one
+		return !wasGoneAtReload && (k.listed != nil || !probe.isGone(k.id))
+	})
 }
 
 // furthest returns the path under which most of the file was read. That of an earlier full load counts last.

@@ -189,6 +189,11 @@ func (o *loadOrder) laterLoadOfPart(part *File) leftOver {
 				return leftOver{load: first, isCertain: first.home() == part.home()}
 			}
 		}
+		for _, first := range o.written.inOtherLayout(part) { // the new load may begin with the rows of an earlier one
+			if first.modified.After(part.modified) {
+				return leftOver{load: first}
+			}
+		}
 	}
 	first := o.written.ofSeries[part.seriesInLayout()] // a load with fewer parts can begin with the same rows
 	if first != nil && first.modified.Sub(part.modified) > copyTime {

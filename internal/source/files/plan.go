@@ -358,7 +358,7 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 		isSibling := areSiblings(mark, at)
 		mayBeFiledAway := routeOf(at).isArchived || (!isSibling && isFiledAway(mark, at))
 		isOlderThanMark := f.isLocal && f.stamp <= stateOfMark.Last.Digest
-		isRelabeled := hasOtherWord(mark.Base(), at.Base()) || repeatsNumberElsewhere(mark, at)
+		isRelabeled := hasOtherWord(mark.Base(), at.Base()) || hasOtherLabel(mark, at)
 		mayBeRenamed := !p.inv.isIntact && (!isSibling || isRelabeled || isOlderThanMark)
 		if s.isLate() || mayBeFiledAway || mayBeRenamed {
 			return false, nil
@@ -367,11 +367,11 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 	return true, nil
 }
 
-// repeatsNumberElsewhere reports whether a file has another label than the high-water mark, and a number that the mark has reached, as
-// sent/1.csv after new/2.csv. Such a file sorts last, unless its number is a date.
-func repeatsNumberElsewhere(mark, f *File) bool {
-	x, y := routeOf(mark), routeOf(f)
-	return x.labels != y.labels && !isDated(y.rest) && !countsBefore(x.rest, y.rest)
+// hasOtherLabel reports whether a file without a date is in another folder than the high-water mark, as sent/1.csv after new/2.csv. A
+// move can make such a file sort last, whatever its number is.
+func hasOtherLabel(mark, f *File) bool {
+	r := routeOf(f)
+	return r.labels != routeOf(mark).labels && !isDated(r.rest)
 }
 
 // takeFullInventory sets p.full, unless the plan has it already. It gives the files of DMS the notes that the summary does not keep.

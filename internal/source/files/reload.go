@@ -293,7 +293,7 @@ func (l listedLoad) replace(r *reload) {
 			written = f.writtenAt() // a move in a bucket renews the time
 		}
 		switch {
-		case written.After(first.modified): // as when a copy of the folder got the changes before the load
+		case !written.Before(first.modified): // as in a copy of the folder, whose files can all have one time
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)

@@ -109,10 +109,13 @@ func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
 // forSeeds runs a subtest for each seed.
 func forSeeds(t *testing.T, count int, test func(*testing.T, *rand.Rand)) {
 	for i := range cmp.Or(*seeds, count) {
-		seed := *firstSeed + i
-		random := rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { test(t, random) })
+		withSeed(t, *firstSeed+i, test)
 	}
+}
+
+func withSeed(t *testing.T, seed int, test func(*testing.T, *rand.Rand)) {
+	random := rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+	t.Run(fmt.Sprint(seed), func(t *testing.T) { test(t, random) })
 }
 
 func check(t *testing.T, r *rand.Rand, in input) {

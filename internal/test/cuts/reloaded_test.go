@@ -29,7 +29,7 @@ import (
 //   - A resync makes the table right once the old files are removed.
 func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 6, 30, 600), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		f := newReloadedFolder(w)
@@ -38,7 +38,11 @@ func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 		}
 		f.cycle()
 		f.checkRemedy()
-	})
+	}
+	forSeeds(t, tier.Rounds(t, 6, 30, 600), test)
+	for _, seed := range []int{820000243, 820000607, 820002342} { // rare: a copy with one time, a killed touch, an archive path used again
+		withSeed(t, seed, test)
+	}
 }
 
 // Shards are loaded one after the other, each in its own way, so the changes of one are older than the load of the next.

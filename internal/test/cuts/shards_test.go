@@ -60,6 +60,7 @@ func TestALoadDeletesNoRowsOfAnotherShard(t *testing.T) {
 				write(s.folder+s.loadFolder+"LOAD00000001.csv", fmt.Sprint(id, ",1"))
 			case event < 4:
 				write("archive/C", fmt.Sprint("I,", id, ",1")) // it was moved before a cycle saw it
+				s.rows = s.rows[:len(s.rows)-1]                // so nothing shows its shard
 			case event < 5:
 				isChange := func(name string) bool { return !strings.Contains(name, "LOAD") }
 				w.removes(slices.DeleteFunc(slices.Clone(s.files), func(name string) bool { return !isChange(name) })...)
@@ -75,7 +76,7 @@ func TestALoadDeletesNoRowsOfAnotherShard(t *testing.T) {
 			if err != nil && !isRefused {
 				t.Fatalf("%v after %q", err, story)
 			}
-			if !slices.ContainsFunc(shards, func(s *shard) bool { return len(s.rows) > 0 }) {
+			if !slices.ContainsFunc(story, func(step string) bool { return !strings.HasPrefix(step, "tidy") }) {
 				continue // the topic does not exist yet
 			}
 			rows := w.outcome("n").rows
