@@ -273,7 +273,9 @@ func (l listedLoad) hasReturned(part *step) bool {
 
 // replace completes a reload whose files were written again.
 func (l listedLoad) replace(r *reload) {
-	first := r.parts[slices.IndexFunc(r.parts, func(s *step) bool { return l.states[s] != partUntouched })].file
+	changed := r.parts[slices.IndexFunc(r.parts, func(s *step) bool { return l.states[s] != partUntouched })]
+	first := changed.file
+	mayBeCopy := l.states[changed] == partNew && l.wasWholeLoad(first) // it has no rows again, so only its time is new
 	isCorrection := l.full.listed[first] != nil && cursor.HasRejects(l.full.listed[first].cursor)
 	r.isNew = !isCorrection
 	r.keepsParts = slices.ContainsFunc(r.parts, func(s *step) bool { return l.states[s] == partUntouched })
@@ -293,7 +295,9 @@ func (l listedLoad) replace(r *reload) {
 			written = f.writtenAt() // a move in a bucket renews the time
 		}
 		switch {
-		case !written.Before(first.modified): // as in a copy of the folder, whose files can all have one time
+		case written.After(first.modified): // as when a copy of the folder got the changes before the load
+			r.changes = append(r.changes, f)
+		case mayBeCopy && written.Equal(first.modified):
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)
