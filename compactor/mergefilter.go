@@ -94,7 +94,7 @@ func (m *merger) donatedMembers(ctx context.Context) (_ map[string]bool, isKnown
 			}
 		}
 	}
-	g, ctx := errgroup.WithContext(ctx)
+	var g errgroup.Group // a failure cancels nothing, so that the requests do not depend on which goroutine comes first
 	g.SetLimit(m.policy.smallRequests())
 	for place, isWanted := range hasDonor {
 		var blocks []int
