@@ -84,15 +84,11 @@ func (m *merger) donatedMembers(ctx context.Context) (_ map[string]bool, isKnown
 	}
 
 	var mu sync.Mutex
-	names := make(map[string]bool)
+	names := make(members.Names)
 	add := func(more [][]byte) {
 		mu.Lock()
 		defer mu.Unlock()
-		for _, name := range more {
-			if !names[string(name)] {
-				names[string(name)] = true
-			}
-		}
+		names.Add(more)
 	}
 	var g errgroup.Group // a failure cancels nothing, so that the requests do not depend on which goroutine comes first
 	g.SetLimit(m.policy.smallRequests())

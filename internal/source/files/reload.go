@@ -295,9 +295,7 @@ func (l listedLoad) replace(r *reload) {
 			written = f.writtenAt() // a move in a bucket renews the time
 		}
 		switch {
-		case written.After(first.modified): // as when a copy of the folder got the changes before the load
-			r.changes = append(r.changes, f)
-		case mayBeCopy && written.Equal(first.modified):
+		case written.After(first.modified), mayBeCopy && written.Equal(first.modified): // as when a copy of the folder got the changes before the load
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)

@@ -15,15 +15,16 @@ import (
 // for concurrent use.
 type Known struct {
 	mu       sync.Mutex       // is not held during requests
-	byObject map[string]names // nil for an object whose shapes do not tell them
-	last     names            // of the segment that was read last. The next one shares them if it has the same
+	byObject map[string]Names // nil for an object whose shapes do not tell them
+	last     Names            // of the segment that was read last. The next one shares them if it has the same
 	newRows  int64            // of the job, which pay for reading shapes
 }
 
-// names is a set of the names of members.
-type names map[string]bool
+// Names is a set of the names of members.
+type Names map[string]bool
 
-func (n names) add(list [][]byte) {
+// Add copies the names of a list into the set.
+func (n Names) Add(list [][]byte) {
 	for _, name := range list {
 		if !n[string(name)] {
 			n[string(name)] = true
@@ -31,7 +32,7 @@ func (n names) add(list [][]byte) {
 	}
 }
 
-func (n names) contain(others names) bool {
+func (n Names) contain(others Names) bool {
 	for name := range others {
 		if !n[name] {
 			return false
@@ -46,14 +47,14 @@ const shapesPerLookup = 16
 
 // Whole describes some new files whose values all have the same members.
 type Whole struct {
-	names names // nil if there is no complete value
+	names Names // nil if there is no complete value
 	rows  int64
 }
 
 // WholeOf reads some files. It reports false if their values differ in their members, or if that is unknown or hidden by an error. The
 // values at some positions may lack members; that set can be nil.
 func WholeOf(ctx context.Context, incomplete map[segments.Position]bool, files ...*segments.File) (w Whole, ok bool) {
-	ofIncomplete := make(names)
+	ofIncomplete := make(Names)
 	for _, file := range files {
 		w.rows += file.Info().Counts.Rows()
 		for block, err := range file.ScanAll(ctx, segments.Typed) {
@@ -75,7 +76,7 @@ func WholeOf(ctx context.Context, incomplete map[segments.Position]bool, files .
 				return Whole{}, false
 			}
 			addAll := func(list [][]byte) bool {
-				ofIncomplete.add(list)
+				ofIncomplete.Add(list)
 				return true
 			}
 			if !shred.EachShape(block.Shapes(), slices.Values(others), addAll) {
@@ -89,8 +90,8 @@ func WholeOf(ctx context.Context, incomplete map[segments.Position]bool, files .
 // hasExactly reports whether a value has the members of the others. The first value sets those.
 func (w *Whole) hasExactly(list [][]byte) bool {
 	if w.names == nil {
-		w.names = make(names)
-		w.names.add(list)
+		w.names = make(Names)
+		w.names.Add(list)
 	}
 	return len(list) == len(w.names) && !slices.ContainsFunc(list, func(name []byte) bool { return !w.names[string(name)] })
 }
@@ -128,9 +129,9 @@ func (k *Known) mayRead(stored []*manifest.Segment, newRows int64) bool {
 }
 
 // namesOf returns the members of all values of a stored segment, or nil if it cannot tell them.
-func (k *Known) namesOf(ctx context.Context, topic *manifest.Topic, segment *manifest.Segment) names {
+func (k *Known) namesOf(ctx context.Context, topic *manifest.Topic, segment *manifest.Segment) Names {
 	if segment.Object == "" { // all its rows are erased
-		return names{}
+		return Names{}
 	}
 	k.mu.Lock()
 	found, isKnown := k.byObject[segment.Object]
@@ -141,8 +142,8 @@ func (k *Known) namesOf(ctx context.Context, topic *manifest.Topic, segment *man
 
 	file, err := topic.OpenSegment(ctx, segment)
 	if err == nil {
-		found = make(names)
-		err = Each(ctx, file, slices.Collect(UpTo(len(file.Blocks()))), found.add)
+		found = make(Names)
+		err = Each(ctx, file, slices.Collect(UpTo(len(file.Blocks()))), found.Add)
 	}
 	if err != nil {
 		found = nil
@@ -151,7 +152,7 @@ func (k *Known) namesOf(ctx context.Context, topic *manifest.Topic, segment *man
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.byObject == nil {
-		k.byObject = make(map[string]names)
+		k.byObject = make(map[string]Names)
 	}
 	if found != nil && k.last != nil && maps.Equal(found, k.last) {
 		found = k.last
