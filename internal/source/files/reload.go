@@ -294,13 +294,17 @@ func (l listedLoad) replace(r *reload) {
 		if k.From != "" {
 			written = f.writtenAt() // a move in a bucket renews the time
 		}
+		// A copy or a touch can make old changes later than the load, so the name must agree, unless the time is known to be unchanged.
+		isAsRead := f.isLocal && k.state.Last == f.fingerprint()
+		isEarlier := written.Before(first.modified)
+		isLater := written.After(first.modified) && (isAsRead || f.writtenAt().After(first.modified))
 		switch {
-		case written.After(first.modified), mayBeCopy && written.Equal(first.modified): // as when a copy of the folder got the changes before the load
+		case isLater, mayBeCopy && !isEarlier: // as when a copy of the folder got the changes before the load
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)
 			r.setDoubt("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
-		case !routeOf(f).isArchived:
+		case !routeOf(f).isArchived, !isEarlier:
 			r.doubt = replacedDoubt(f, first)
 		}
 	}

@@ -287,7 +287,7 @@ func gzipOf(body []byte) []byte {
 	return packed.Bytes()
 }
 
-// cycle runs one, perhaps after one that is killed, and checks the table.
+// cycle runs one, and checks the keys whose files the cycles could tell apart.
 func (f *reloadedFolder) cycle() {
 	f.cycles++
 	for _, file := range f.listed {
@@ -296,6 +296,11 @@ func (f *reloadedFolder) cycle() {
 		}
 		file.lastSeenIn = f.cycles
 	}
+	f.checkCycle(f.hiddenKeys())
+}
+
+// checkCycle runs a cycle, perhaps after one that is killed, and checks all keys but the hidden ones.
+func (f *reloadedFolder) checkCycle(hidden map[int]bool) {
 	if f.IntN(4) == 0 {
 		at := f.Int64N(40)
 		f.kill(at)
@@ -305,7 +310,6 @@ func (f *reloadedFolder) cycle() {
 	o := f.outcome("n")
 	f.story = append(f.story, fmt.Sprintf("a cycle gives %s %s %q %v", o.rows, o.doubts, o.reasons, err))
 	isSuspect := err != nil || slices.ContainsFunc(o.doubts, func(kind manifest.DoubtKind) bool { return kind != manifest.DoubtLostColumn })
-	hidden := f.hiddenKeys()
 	f.wasEasy = f.wasEasy && len(hidden) == 0
 	switch wrong := f.wrongKeys(o.rows); {
 	case isSuspect && f.wasEasy:
