@@ -61,7 +61,7 @@ func recordOf(f *File, found identity) record {
 	isBack := !state.GoneSince.IsZero() // such a file is read again, which stores that it is back
 	r := record{
 		id: found.id, size: state.Lines, note: noteOf(state),
-		wasRead: found.hasState, isUpToDate: found.hasState && hasSameTimes && !isBack,
+		wasRead: found.hasState, isUpToDate: found.hasState && (hasSameTimes || staysSuperseded(f, state)) && !isBack,
 	}
 	isPartOfNewLoad := r.IsSuperseded && state.Last == (manifest.Fingerprint{}) && f.isFullLoad()
 	if isPartOfNewLoad { // it only has the name of an old part

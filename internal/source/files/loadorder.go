@@ -58,7 +58,7 @@ func (left leftOver) doubt(f *File) manifest.Doubt {
 		reason := fmt.Sprintf("%s is older than the full load %s, and was added after it; remove the files from before that load", f.Name, left.load.Name)
 		return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason}
 	}
-	reason := fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it is none", f.Name, left.load.Name)
+	reason := fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it belongs to an earlier load", f.Name, left.load.Name)
 	return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason, OldPartsIn: onlyOldParts}
 }
 

@@ -194,7 +194,7 @@ func (l listedLoad) decide() *reload {
 			r.setDoubt(lostChanges, r.parts[0].file.Name)
 		}
 	case continuesLoad:
-		r.setDoubt("%s is left from an earlier full load, but has a new time, so it was taken for a part of the last one; remove it if it is none",
+		r.setDoubt("%s is left from an earlier full load, but has a new time, so it was taken for a part of the last one; remove it if it belongs to an earlier load",
 			l.parts[returned].file.Name)
 	case comesLate: // all changes are applied again after it
 		r.changes = slices.DeleteFunc(slices.Clone(l.listing), func(f *File) bool {
@@ -213,7 +213,33 @@ func (l listedLoad) decide() *reload {
 		return nil
 	}
 	l.doubtOldFiles(r)
+	l.doubtReplayedChanges(r)
 	return r
+}
+
+// doubtReplayedChanges gives a doubt to a reload that applies changes again after a load that was written again with other rows. DMS writes
+// all parts before their first change, so changes that the topic has read are of an earlier load, unless a copy has delivered them early. Only
+// their original times can show that.
+func (l listedLoad) doubtReplayedChanges(r *reload) {
+	var newest *File // of the parts that can have rows which are new to the topic
+	wasWrittenAgain := r.isNew
+	for _, s := range r.parts {
+		k, state := l.full.listed[s.file], l.states[s]
+		isStillEmpty := k != nil && k.hadNoRows() && k.state.Last.Line == s.file.Size
+		if state.hasOtherRows() || (state == partNew && !isStillEmpty) {
+			newest = newer(newest, s.file)
+		}
+		wasWrittenAgain = wasWrittenAgain || l.isTouched(s) || (k != nil && state != partUntouched)
+	}
+	if newest == nil || !wasWrittenAgain || r.doubt.Kind != "" {
+		return
+	}
+	for _, f := range r.changes {
+		if !f.hasTimeOfDMS() || !f.modified.After(newest.modified) {
+			r.setDoubt("%s was read before the full load %s, and was applied again after it; remove it if it is from before that load", f.Name, newest.Name)
+			return
+		}
+	}
 }
 
 // findFiledAway returns the parts that a person has moved out of the way of a new load. A moved part can also belong to that load: if it
@@ -294,17 +320,13 @@ func (l listedLoad) replace(r *reload) {
 		if k.From != "" {
 			written = f.writtenAt() // a move in a bucket renews the time
 		}
-		// A copy or a touch can make old changes later than the load, so the name must agree, unless the time is known to be unchanged.
-		isAsRead := f.isLocal && k.state.Last == f.fingerprint()
-		isEarlier := written.Before(first.modified)
-		isLater := written.After(first.modified) && (isAsRead || f.writtenAt().After(first.modified))
 		switch {
-		case isLater, mayBeCopy && !isEarlier: // as when a copy of the folder got the changes before the load
+		case written.After(first.modified), mayBeCopy && written.Equal(first.modified): // as when a copy of the folder got the changes before the load
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)
 			r.setDoubt("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
-		case !routeOf(f).isArchived, !isEarlier:
+		case !routeOf(f).isArchived, written.Equal(first.modified):
 			r.doubt = replacedDoubt(f, first)
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,70 +15,88 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// A topic has read a full load and its changes, and DMS overwrites that load. The times of the files then say which changes are old, but a
-// copy or a touch can give the files any new times. The table must be right or suspect with all of them.
+// A topic has read a full load and its changes. DMS overwrites that load, with at least one new row, and leaves the changes. A copy or a touch
+// then gives the files other times, which no longer show what is old. The table must be right or suspect, and the remedy must work.
 func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 	t.Parallel()
 	forSeeds(t, tier.Rounds(t, 10, 50, 500), func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		f := newReloadedFolder(w)
-		f.shape, f.isTidied, f.repeatsRows, f.wasEasy = 0, false, false, false
-		f.writeWholeLoad(1 + r.IntN(3))
+		f.isTidied, f.wasEasy = false, false
+		f.uploadLag = pick(r, 0, 0, 10*time.Minute, -9*time.Hour) // the names can be in another time zone
+		parts := 1 + r.IntN(3)
+		f.writeWholeLoad(parts, 1+r.IntN(3))
 		f.cycle()
 		f.keepHouse()
 
 		f.task.now = f.task.now.Add(pick(r, time.Minute, 3*time.Hour))
-		f.writeWholeLoad(r.IntN(3))
-		start := f.task.now
-		f.retime(func() (time.Time, bool) {
-			return start.Add(pick(r, 0, 0, time.Second, 10*time.Minute, 2*time.Hour)), r.IntN(5) > 0
-		})
+		f.writeWholeLoad(parts+r.IntN(2), r.IntN(3))
+		end := f.task.now
+		start := end.Add(pick(r, 0, 0, 0, -100*time.Hour))
+		if r.IntN(3) > 0 {
+			f.retime(func() (time.Time, bool) {
+				return start.Add(pick(r, 0, 0, time.Second, 10*time.Minute, 2*time.Hour)), start.Before(end) || r.IntN(5) > 0
+			})
+		}
 		for range 2 {
 			f.checkCycle(nil)
 		}
+		if len(f.wrongKeys(f.outcome("n").rows)) == 0 && r.IntN(2) == 0 {
+			f.checkOldChangesStayOut(end.Add(3 * time.Hour))
+			return
+		}
 		f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
 		if o, _ := f.resync(resync.Delete); len(o.doubts) > 0 { // the manual says what to do if the doubt returns
-			f.retime(func() (time.Time, bool) { return start.Add(3 * time.Hour), true })
+			f.retime(func() (time.Time, bool) { return end.Add(3 * time.Hour), true })
 		}
 		f.checkRemedy()
 	})
 }
 
-// A copy that keeps the times of the files can deliver the changes of a new load before that load.
-func TestChangesThatArriveBeforeTheirLoadCountWithoutADoubt(t *testing.T) {
-	t.Parallel()
-	for _, ageOfName := range []time.Duration{time.Hour, 3 * time.Hour} { // DMS may have begun the file during the load
-		w, dir := &world{World: pipelinetest.NewWorld(t, "")}, t.TempDir()
-		w.reads(fmt.Sprintf("from: '%s/', %s", dir, dmsOptions))
-		delivers := func(name, body string, age time.Duration) {
-			at := time.Now().Add(-age)
-			w.Must(os.WriteFile(filepath.Join(dir, name), []byte(body), 0o600))
-			w.Must(os.Chtimes(filepath.Join(dir, name), at, at))
-			w.Must(w.cycle())
+// checkOldChangesStayOut acknowledges the doubts of a right table. Resyncs, and copies that give all files one time, must then leave it right
+// or suspect.
+func (f *reloadedFolder) checkOldChangesStayOut(copiedAt time.Time) {
+	for range 4 {
+		if len(f.wrongKeys(f.outcome("n").rows)) > 0 {
+			return
 		}
-		delivers("LOAD00000001.csv", "id,n\n1,1\n", 9*time.Hour)
-		delivers(w.writesAgo(ageOfName), "Op,id,n\nU,1,3\n", time.Hour)
-		delivers("LOAD00000001.csv", "id,n\n1,2\n2,2\n", 2*time.Hour)
-		w.has("n", "1=3 2=2")
+		settle := manifest.Settle{Kinds: manifest.DoubtKinds(), Through: f.Latest("t").Version}
+		_, err := f.Topic("t").Commit(f.Context(), manifest.Change{Edit: settle})
+		f.Must(err)
+		f.story = append(f.story, "a person acknowledges the doubts")
+		if f.IntN(2) == 0 {
+			_, _ = f.resync(resync.Delete) // the next cycle checks its result
+		} else {
+			copiedAt = copiedAt.Add(time.Hour)
+			f.retime(func() (time.Time, bool) { return copiedAt, true })
+		}
+		f.checkCycle(nil)
 	}
 }
 
-func TestANewLoadWithTheTimeOfAnArchivedChangeIsADoubt(t *testing.T) {
-	w := newWorld(t, dmsOptions)
-	names, err := w.runs("5 LOAD00000001.csv 1,1", "4 archive/C U,1,2")
-	w.Must(err)
-	w.writesAgo(time.Hour)
-	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
-	w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
-}
-
-// writeWholeLoad writes a full load of one part, and some change files.
-func (f *reloadedFolder) writeWholeLoad(changes int) {
-	f.task.loads++
-	f.task.table = make(map[int]int)
-	f.writePart(1, 1)
+// writeWholeLoad writes a full load and some change files. One part has a row that no earlier load had. The others may have no rows, or the
+// same row in each load.
+func (f *reloadedFolder) writeWholeLoad(parts, changes int) {
+	d, shape := f.task, loadShapes[f.shape]
+	d.loads++
+	d.table = make(map[int]int)
+	differing := f.IntN(parts)
+	for i := range parts {
+		series, part := 1+i%shape.mostSeries, 1+i/shape.mostSeries
+		var rows [][]any
+		if i == differing || f.IntN(4) > 0 {
+			d.table[i+1] = 0
+			if i == differing {
+				d.table[i+1] = d.loads
+			}
+			rows = [][]any{{i + 1, d.table[i+1]}}
+		}
+		file := d.file(fmt.Sprintf(shape.path, series, part), []string{"#id", "#n"}, rows)
+		f.write(&writtenFile{dmsFile: file, load: d.loads, layout: shape.path + "." + d.ending, series: series, part: part})
+	}
 	for range changes {
+		d.now = d.now.Add(max(0, -f.uploadLag))
 		f.writeChanges()
 	}
 }
@@ -102,4 +118,35 @@ func (f *reloadedFolder) retime(next func() (time.Time, bool)) {
 			f.story = append(f.story, fmt.Sprint("a person writes ", name, at.Format(" Jan 2 15:04:05")))
 		}
 	}
+}
+
+// A copy can deliver the changes of a new load before that load.
+func TestChangesThatArriveBeforeANewLoadCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		ageOfName time.Duration
+		doubts    []manifest.DoubtKind
+	}{
+		"with the time of DMS": {time.Hour, nil},
+		"with another time":    {3 * time.Hour, []manifest.DoubtKind{manifest.DoubtLateFile}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dmsOptions)
+			_, err := w.runs("9 LOAD00000001.csv 1,1")
+			w.Must(err)
+			changes := w.writesAgo(c.ageOfName)
+			w.writesAgo(time.Hour)
+			w.syncs(changes, []string{"Op,id,n", "U,1,3"}, "1=3")
+			w.writesAgo(2 * time.Hour)
+			w.syncs("LOAD00000001.csv", []string{"id,n", "1,2", "2,2"}, "1=3 2=2", c.doubts...)
+		})
+	}
+}
+
+func TestANewLoadWithTheTimeOfAnArchivedChangeIsADoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("5 LOAD00000001.csv 1,1", "4 archive/C U,1,2")
+	w.Must(err)
+	w.writesAgo(time.Hour)
+	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
+	w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
 }
