@@ -219,8 +219,9 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 	}
 	for i := range g.steps {
 		f, isUpToDate := g.steps[i].file, g.steps[i].isUpToDate
+		looksCurrent := f.isChangeFile() && !f.hasTimeOfDMS() // a first import could not tell that it is old
 		switch k := g.known.listed[f]; {
-		case k == nil, k.IsSuperseded && k.cursor.Lines == 0:
+		case k == nil, k.IsSuperseded && k.cursor.Lines == 0 && (k.IsEmpty || !looksCurrent):
 			nameOf[f] = g.folder.standIn(f.resolved)
 			names = append(names, nameOf[f])
 		case k.IsSuperseded, k.IsLeftOver && f.isFullLoad() && isUpToDate:

@@ -107,34 +107,21 @@ func (p *planner) byTable(files []*File, notes map[*File]note) map[string][]*Fil
 // notesOfResyncedTopic returns what the topic of a resync or an audit knows of those files that it has read as they are now. It has
 // compared their rows with earlier ones, so it knows more than their times show.
 func (p *planner) notesOfResyncedTopic(files []*File) (map[*File]note, error) {
-	states, err := p.statesOfResyncedTopic(files)
-	notes := make(map[*File]note)
-	for f, state := range states {
-		if state.Last == f.fingerprint() {
-			notes[f] = noteOf(state)
-		}
-	}
-	return notes, err
-}
-
-// statesOfResyncedTopic returns what the topic of a resync or an audit has stored under the paths of some files of DMS.
-func (p *planner) statesOfResyncedTopic(files []*File) (map[*File]manifest.Source, error) {
 	if p.resyncOf == nil {
 		return nil, nil
 	}
-	files = slices.DeleteFunc(slices.Clone(files), func(f *File) bool { return !f.isOfDMS() })
 	names := make([]string, len(files))
 	for i, f := range files {
 		names[i] = p.set.state(f.ID)
 	}
-	stored, err := p.resyncOf.getAll(names)
-	states := make(map[*File]manifest.Source)
+	states, err := p.resyncOf.getAll(names)
+	notes := make(map[*File]note)
 	for i, f := range files {
-		if state, isKnown := stored[names[i]]; isKnown {
-			states[f] = state
+		if state, isKnown := states[names[i]]; isKnown && state.Last == f.fingerprint() {
+			notes[f] = noteOf(state)
 		}
 	}
-	return states, err
+	return notes, err
 }
 
 // staysSuperseded reports whether a change file is the one that a full load has replaced. DMS never uses its name again, so a new time
@@ -157,25 +144,17 @@ func replacedDoubt(f, load *File) manifest.Doubt {
 	return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason}
 }
 
-// skipLeftOvers supersedes the unread files that a new full load replaces, and in a resync those that its topic knows to be replaced.
-// It follows planReload.
-func (p *planner) skipLeftOvers(pending []*step) error {
+// skipLeftOvers supersedes the unread files that a new full load replaces. It follows planReload.
+func (p *planner) skipLeftOvers(pending []*step) {
 	if !p.hasKeys || p.isEventTable { // such rows replace nothing
-		return nil
+		return
 	}
 	if p.reload != nil && !p.reload.isNew {
-		return nil
-	}
-	resynced, err := p.statesOfResyncedTopic(filesOf(pending))
-	if err != nil {
-		return err
+		return
 	}
 	for _, s := range pending {
 		load := p.replacement(s.file)
-		stored, hasState := resynced[s.file]
-		inTopic := recordOf(s.file, identity{state: stored, hasState: hasState})
-		isKnownOld := inTopic.isUpToDate && inTopic.IsSuperseded && !p.doubtsSuperseded
-		if (load == nil && !isKnownOld) || s.action != addFile || s.move != nil {
+		if load == nil || s.action != addFile || s.move != nil {
 			continue
 		}
 		s.action, s.precedes = skipFile, nil
@@ -187,11 +166,10 @@ func (p *planner) skipLeftOvers(pending []*step) error {
 			p.reload.states = slices.DeleteFunc(p.reload.states, func(earlier manifest.Source) bool { return earlier.Name == state.Name })
 			p.reload.states = append(p.reload.states, state)
 		}
-		if p.openingDoubt.Kind == "" && !isKnownOld {
+		if p.openingDoubt.Kind == "" {
 			p.openingDoubt = replacedDoubt(s.file, load)
 		}
 	}
-	return nil
 }
 
 // markLeftOvers gives a doubt to the files that count although they are left over. A reload has done that for its own files.

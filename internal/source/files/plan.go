@@ -111,9 +111,6 @@ type planSettings struct {
 	hasOtherSource bool // the topic has that doubt, so it may have rows from another folder
 
 	resyncOf storedSources // the sources of the topic that the import is compared with, or nil
-
-	// doubtsSuperseded says that this topic has the doubt late_file, so the files that it has superseded may count after all.
-	doubtsSuperseded bool
 }
 
 // planSettings returns those of the import.
@@ -152,7 +149,6 @@ func (t *target) plan(ctx context.Context, listing Found) (*plan, error) {
 	settings := t.planSettings()
 	if t.Env.ResyncOf != nil {
 		settings.resyncOf = versionSources{ctx, t.Env.ResyncOf}
-		settings.doubtsSuperseded = t.Env.ResyncOf.HasDoubt(manifest.DoubtLateFile)
 	}
 	return makePlan(listing.Files, inv, settings, fileProbe{ctx, t})
 }
@@ -243,9 +239,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 			return nil, err
 		}
 	}
-	if err := p.skipLeftOvers(pending); err != nil {
-		return nil, err
-	}
+	p.skipLeftOvers(pending)
 	if p.isCleanLoad() {
 		p.reload.isClean = true
 	}

@@ -213,33 +213,10 @@ func (l listedLoad) decide() *reload {
 		return nil
 	}
 	l.doubtOldFiles(r)
-	l.doubtReplayedChanges(r)
+	if r.doubt.Kind == "" {
+		l.doubtReplayedChanges(r)
+	}
 	return r
-}
-
-// doubtReplayedChanges gives a doubt to a reload that applies changes again after a load that was written again with other rows. DMS writes
-// all parts before their first change, so changes that the topic has read are of an earlier load, unless a copy has delivered them early. Only
-// their original times can show that.
-func (l listedLoad) doubtReplayedChanges(r *reload) {
-	var newest *File // of the parts that can have rows which are new to the topic
-	wasWrittenAgain := r.isNew
-	for _, s := range r.parts {
-		k, state := l.full.listed[s.file], l.states[s]
-		isStillEmpty := k != nil && k.hadNoRows() && k.state.Last.Line == s.file.Size
-		if state.hasOtherRows() || (state == partNew && !isStillEmpty) {
-			newest = newer(newest, s.file)
-		}
-		wasWrittenAgain = wasWrittenAgain || l.isTouched(s) || (k != nil && state != partUntouched)
-	}
-	if newest == nil || !wasWrittenAgain || r.doubt.Kind != "" {
-		return
-	}
-	for _, f := range r.changes {
-		if !f.hasTimeOfDMS() || !f.modified.After(newest.modified) {
-			r.setDoubt("%s was read before the full load %s, and was applied again after it; remove it if it is from before that load", f.Name, newest.Name)
-			return
-		}
-	}
 }
 
 // findFiledAway returns the parts that a person has moved out of the way of a new load. A moved part can also belong to that load: if it

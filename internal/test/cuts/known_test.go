@@ -326,8 +326,7 @@ func TestWhoRemovesTheFilesOfDMSAcknowledgesThatOnce(t *testing.T) {
 	w.syncs("LOAD00000001.csv", []string{"id,n", "1,1"}, "1=1")
 	w.Must(w.In.Delete(w.Context(), "data/LOAD00000001.csv"))
 	w.syncs("20260101-100000000.csv", []string{"Op,id,n", "U,1,2"}, "1=2", manifest.DoubtEmptiedFolder)
-	_, err := w.Topic("t").Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.Latest("t").Version}})
-	w.Must(err)
+	w.acknowledges()
 	w.Must(w.In.Delete(w.Context(), "data/20260101-100000000.csv"))
 	w.syncs("20260102-100000000.csv", []string{"Op,id,n", "U,1,3"}, "1=3")
 }

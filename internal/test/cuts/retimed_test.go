@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -44,7 +45,6 @@ func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 		}
 		if len(f.wrongKeys(f.outcome("n").rows)) == 0 && r.IntN(2) == 0 {
 			f.checkOldChangesStayOut(end.Add(3 * time.Hour))
-			return
 		}
 		f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
 		if o, _ := f.resync(resync.Delete); len(o.doubts) > 0 { // the manual says what to do if the doubt returns
@@ -54,25 +54,21 @@ func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 	})
 }
 
-// checkOldChangesStayOut acknowledges the doubts of a right table. Resyncs, and copies that give all files one time, must then leave it right
-// or suspect.
+// checkOldChangesStayOut acknowledges the doubts of a right table. A copy of the folder must then leave it right.
 func (f *reloadedFolder) checkOldChangesStayOut(copiedAt time.Time) {
-	for range 4 {
-		if len(f.wrongKeys(f.outcome("n").rows)) > 0 {
-			return
-		}
-		settle := manifest.Settle{Kinds: manifest.DoubtKinds(), Through: f.Latest("t").Version}
-		_, err := f.Topic("t").Commit(f.Context(), manifest.Change{Edit: settle})
-		f.Must(err)
-		f.story = append(f.story, "a person acknowledges the doubts")
-		if f.IntN(2) == 0 {
-			_, _ = f.resync(resync.Delete) // the next cycle checks its result
-		} else {
-			copiedAt = copiedAt.Add(time.Hour)
-			f.retime(func() (time.Time, bool) { return copiedAt, true })
-		}
-		f.checkCycle(nil)
+	f.acknowledges()
+	f.story = append(f.story, "a person acknowledges the doubts")
+	f.retime(func() (time.Time, bool) { return copiedAt, true })
+	f.checkCycle(nil)
+	if len(f.wrongKeys(f.outcome("n").rows)) > 0 {
+		f.fail("the copy has broken the table")
 	}
+}
+
+func (w *world) acknowledges() {
+	settle := manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.Latest("t").Version}
+	_, err := w.Topic("t").Commit(w.Context(), manifest.Change{Edit: settle})
+	w.Must(err)
 }
 
 // writeWholeLoad writes a full load and some change files. One part has a row that no earlier load had. The others may have no rows, or the
@@ -149,4 +145,46 @@ func TestANewLoadWithTheTimeOfAnArchivedChangeIsADoubt(t *testing.T) {
 	w.writesAgo(time.Hour)
 	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
 	w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
+}
+
+func TestANewShardBesideACopiedOneIsNoDoubt(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 eu/LOAD00000001.csv 1,1", "8 eu/C U,1,2")
+	w.Must(err)
+	w.writesAgo(5 * time.Hour)
+	w.put("data/"+names[0], []byte("id,n\n1,1\n"))
+	w.syncs(names[1], []string{"Op,id,n", "U,1,2"}, "1=2")
+	_, err = w.runs("2 us/LOAD00000001.csv 2,1", "1 us/C U,2,2")
+	w.Must(err)
+	w.has("n", "1=2 2=2")
+}
+
+func TestUnreadOldChangesStayOutAfterACopy(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 C U,1,2", "5 LOAD00000001.csv 1,3")
+	w.Must(err)
+	w.has("n", "1=3", manifest.DoubtLateFile)
+	w.acknowledges()
+	w.writesAgo(time.Hour)
+	w.put("data/"+names[0], []byte("Op,id,n\nU,1,2\n"))
+	w.syncs(names[1], []string{"id,n", "1,3"}, "1=3")
+
+	_, err = w.Try(w.Context(), pipeline.Env{Resync: "t"})
+	w.Must(err)
+	w.has("n", "1=3")
+}
+
+func TestARepairBringsBackTheChangesOfARestoredFolder(t *testing.T) {
+	w := newWorld(t, dmsOptions)
+	names, err := w.runs("9 LOAD00000001.csv 1,1", "8 C U,1,2")
+	w.Must(err)
+	w.removes(names...)
+	_, err = w.runs("5 LOAD00000001.csv 9,9")
+	w.Must(err)
+	w.writesAgo(8 * time.Hour)
+	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
+	_, err = w.runs("9 LOAD00000001.csv 1,1")
+	w.Must(err)
+	w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")
+	w.has("n", "1=2")
 }

@@ -1,0 +1,60 @@
+package files
+
+import (
+	"maps"
+	"slices"
+)
+
+// DMS writes all parts of a load before its first change file. So if a load is written again with other rows, the changes that the topic
+// has read are of an earlier load, unless a copy has delivered them early. Only the times at which DMS wrote them can show that.
+
+// doubtReplayedChanges gives a reload a doubt if it applies changes again that may be from before its load.
+func (l listedLoad) doubtReplayedChanges(r *reload) {
+	files := slices.Concat(filesOf(r.parts), r.changes)
+	tables := map[string][]*File{"": files}
+	if !r.isNew { // a late part can be the first load of another shard
+		notes := make(map[*File]note)
+		for _, f := range files {
+			if k := l.full.listed[f]; k != nil {
+				notes[f] = k.note
+			}
+		}
+		tables = l.byTable(files, notes)
+	}
+	parts := make(map[*File]*step)
+	for _, s := range r.parts {
+		parts[s.file] = s
+	}
+	for _, folder := range slices.Sorted(maps.Keys(tables)) {
+		var newest *File // of the parts that can have new rows
+		wasWrittenAgain := r.isNew
+		for _, f := range tables[folder] {
+			s := parts[f]
+			if s == nil {
+				continue
+			}
+			if l.mayHaveNewRows(s) {
+				newest = newer(newest, f)
+			}
+			wasWrittenAgain = wasWrittenAgain || l.isTouched(s) || (l.full.listed[f] != nil && l.states[s] != partUntouched)
+		}
+		if newest == nil || !wasWrittenAgain {
+			continue
+		}
+		for _, f := range tables[folder] {
+			isShownLater := f.isChangeFile() && f.hasTimeOfDMS() && f.modified.After(newest.modified)
+			if parts[f] == nil && !isShownLater {
+				r.setDoubt("%s was read before the full load %s, and was applied again after it; remove it if DMS wrote it for an earlier load",
+					f.Name, newest.Name)
+				return
+			}
+		}
+	}
+}
+
+// mayHaveNewRows reports whether a part can have rows that the topic has not read.
+func (l listedLoad) mayHaveNewRows(s *step) bool {
+	k := l.full.listed[s.file]
+	isStillEmpty := k != nil && k.hadNoRows() && k.state.Last.Line == s.file.Size
+	return l.states[s].hasOtherRows() || (l.states[s] == partNew && !isStillEmpty)
+}
