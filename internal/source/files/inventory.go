@@ -26,6 +26,9 @@ type record struct {
 
 	wasRead    bool // an import has read the file to its end
 	isUpToDate bool // and the file has not changed since
+
+	// wasGoneAtReload says that a change file was not listed when a full load replaced its rows. Its state then has a size, but no stamp.
+	wasGoneAtReload bool
 }
 
 // takeInventory looks up the files of a listing.
@@ -59,10 +62,13 @@ func recordOf(f *File, found identity) record {
 	state := found.state
 	hasSameTimes := state.Last == f.fingerprint() && (state.Changed == 0 || state.Changed == f.changed)
 	isBack := !state.GoneSince.IsZero() // such a file is read again, which stores that it is back
-	r := record{
-		id: found.id, size: state.Lines, note: noteOf(state),
-		wasRead: found.hasState, isUpToDate: found.hasState && (hasSameTimes || staysSuperseded(f, state)) && !isBack,
-	}
+	r := record{id: found.id, size: state.Lines, note: noteOf(state), wasRead: found.hasState}
+
+	// DMS never uses the name of a change file again, so a new time only shows a copy or a touch.
+	isOldChange := r.IsSuperseded && state.Last.Line == f.Size && f.isChangeFile()
+	r.wasGoneAtReload = isOldChange && state.Last.Digest == 0
+	r.isUpToDate = found.hasState && (hasSameTimes || (isOldChange && !r.wasGoneAtReload)) && !isBack
+
 	isPartOfNewLoad := r.IsSuperseded && state.Last == (manifest.Fingerprint{}) && f.isFullLoad()
 	if isPartOfNewLoad { // it only has the name of an old part
 		r.wasRead, r.note = false, note{}

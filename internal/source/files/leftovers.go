@@ -124,12 +124,6 @@ func (p *planner) notesOfResyncedTopic(files []*File) (map[*File]note, error) {
 	return notes, err
 }
 
-// staysSuperseded reports whether a change file is the one that a full load has replaced. DMS never uses its name again, so a new time
-// only shows a copy or a touch.
-func staysSuperseded(f *File, state manifest.Source) bool {
-	return state.Last.Line == f.Size && f.isChangeFile() && noteOf(state).IsSuperseded
-}
-
 // replacement returns the first part of the load that DMS has written after a file and in its place, or nil.
 func (p *planner) replacement(f *File) *File {
 	if left := p.leftOvers[f]; left.isCertain {

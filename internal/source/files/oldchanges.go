@@ -1,8 +1,11 @@
 package files
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // DMS writes all parts of a load before its first change file. So if a load is written again with other rows, the changes that the topic
@@ -57,4 +60,16 @@ func (l listedLoad) mayHaveNewRows(s *step) bool {
 	k := l.full.listed[s.file]
 	isStillEmpty := k != nil && k.hadNoRows() && k.state.Last.Line == s.file.Size
 	return l.states[s].hasOtherRows() || (l.states[s] == partNew && !isStillEmpty)
+}
+
+// doubtReturnedChanges plans a doubt about a change file that was gone when a full load replaced its rows. DMS would not write it again, so
+// it comes from a backup or a slow copy, and may belong to the load that the folder has now.
+func (p *planner) doubtReturnedChanges(pending []*step) {
+	i := slices.IndexFunc(pending, func(s *step) bool { return s.wasGoneAtReload && !s.IsEmpty })
+	if i < 0 {
+		return
+	}
+	reason := fmt.Sprintf("%s is back after a full load has replaced its rows, and does not count; remove it if DMS wrote it for an earlier load",
+		pending[i].file.Name)
+	p.doubts = append(p.doubts, manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason})
 }

@@ -208,6 +208,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	}
 
 	// Find out what the pending files are.
+	p.doubtReturnedChanges(pending)
 	order.findLate(p.steps)
 	areNext, err := p.areNext(pending)
 	if err != nil {

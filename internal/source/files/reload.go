@@ -465,11 +465,14 @@ func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPat
 			}
 			k.IsSuperseded = true
 			state := k.noted(p.set)
-			if k.listed != nil {
+			switch {
+			case k.listed != nil:
 				listed[k.listed] = k
-			} else if d.first.isFullLoad() {
+			case d.first.isFullLoad():
 				state.Last = manifest.Fingerprint{}
 				r.rewound = append(r.rewound, manifest.Source{Name: p.set.cursor(k.id)})
+			case d.first.isChangeFile() && !d.isListed():
+				state.Last.Digest = 0 // see wasGoneAtReload
 			}
 			r.states = append(r.states, state)
 		}

@@ -174,17 +174,37 @@ func TestUnreadOldChangesStayOutAfterACopy(t *testing.T) {
 	w.has("n", "1=3")
 }
 
-func TestARepairBringsBackTheChangesOfARestoredFolder(t *testing.T) {
-	w := newWorld(t, dmsOptions)
-	names, err := w.runs("9 LOAD00000001.csv 1,1", "8 C U,1,2")
-	w.Must(err)
-	w.removes(names...)
-	_, err = w.runs("5 LOAD00000001.csv 9,9")
-	w.Must(err)
-	w.writesAgo(8 * time.Hour)
-	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
-	_, err = w.runs("9 LOAD00000001.csv 1,1")
-	w.Must(err)
-	w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")
-	w.has("n", "1=2")
+// A backup or a slow copy brings back a folder whose changes a load has replaced. The topic must not stay healthy without them.
+func TestChangesThatComeBackAreRightOrSuspect(t *testing.T) {
+	t.Parallel()
+	forSeeds(t, tier.Rounds(t, 5, 20, 200), func(t *testing.T, r *rand.Rand) {
+		w := &world{pipelinetest.NewWorld(t, ""), r}
+		w.reads("from: 's3://in/data/', " + dmsOptions)
+		f := newReloadedFolder(w)
+		f.isTidied, f.wasEasy, f.shape = false, false, 0
+		f.writeWholeLoad(1, 1+r.IntN(3))
+		f.cycle()
+		backup, table := slices.Clone(f.files), f.task.table
+
+		clears := func() { f.remove("a person", func(*writtenFile) bool { return true }) }
+		clears()
+		f.writeWholeLoad(1, r.IntN(2))
+		f.cycle()
+		clears()
+		keepsTimes := r.IntN(2) == 0
+		r.Shuffle(len(backup), func(i, j int) { backup[i], backup[j] = backup[j], backup[i] })
+		for _, file := range backup {
+			if r.IntN(3) == 0 {
+				_ = w.cycle() // the folder is incomplete, so only the end counts
+			}
+			file.load = f.task.loads
+			if !keepsTimes {
+				file.written = f.task.now
+			}
+			f.write(file)
+		}
+		f.task.table = table
+		f.checkCycle(nil)
+		f.checkRemedy()
+	})
 }
