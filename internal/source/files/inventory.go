@@ -27,8 +27,7 @@ type record struct {
 	wasRead    bool // an import has read the file to its end
 	isUpToDate bool // and the file has not changed since
 
-	// wasGoneAtReload says that a change file was not listed when a full load replaced its rows. Its state then has a size, but no stamp.
-	wasGoneAtReload bool
+	hasReturned bool // see wasGoneAtReload
 }
 
 // takeInventory looks up the files of a listing.
@@ -66,8 +65,8 @@ func recordOf(f *File, found identity) record {
 
 	// DMS never uses the name of a change file again, so a new time only shows a copy or a touch.
 	isOldChange := r.IsSuperseded && state.Last.Line == f.Size && f.isChangeFile()
-	r.wasGoneAtReload = isOldChange && state.Last.Digest == 0
-	r.isUpToDate = found.hasState && (hasSameTimes || (isOldChange && !r.wasGoneAtReload)) && !isBack
+	r.hasReturned = wasGoneAtReload(f, state)
+	r.isUpToDate = found.hasState && (hasSameTimes || (isOldChange && !r.hasReturned)) && !isBack
 
 	isPartOfNewLoad := r.IsSuperseded && state.Last == (manifest.Fingerprint{}) && f.isFullLoad()
 	if isPartOfNewLoad { // it only has the name of an old part

@@ -181,7 +181,7 @@ func (m moveFinder) adopt(s *step, found match) {
 	f, from := s.file, found.known
 	hasGrown := !from.hadNoRows() && (from.state.Name == "" || from.state.Last.Line != f.Size)
 	s.note, s.wasRead, s.lines = from.note, true, from.cursor.Lines
-	s.From = cmp.Or(from.From, from.id)
+	s.From, s.hasReturned = cmp.Or(from.From, from.id), wasGoneAtReload(f, from.state)
 
 	k := &knownPath{id: s.id, cursor: from.cursor, state: s.state(m.set, f), note: s.note, listed: f, delivery: from.delivery}
 	k.cursor.Name = m.set.cursor(s.id)

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -62,14 +61,36 @@ func (l listedLoad) mayHaveNewRows(s *step) bool {
 	return l.states[s].hasOtherRows() || (l.states[s] == partNew && !isStillEmpty)
 }
 
-// doubtReturnedChanges plans a doubt about a change file that was gone when a full load replaced its rows. DMS would not write it again, so
-// it comes from a backup or a slow copy, and may belong to the load that the folder has now.
+// doubtSupersededChanges gives a reload a doubt if change files that an earlier load has replaced are still there. If this load comes from
+// a backup, they may be its own. Old changes belong in an archive, so there they must also be later than the first new part.
+func (l listedLoad) doubtSupersededChanges(r *reload, first *File) {
+	i := slices.IndexFunc(l.listing, func(f *File) bool {
+		k := l.full.listed[f]
+		return k != nil && k.IsSuperseded && f.isChangeFile() && (!routeOf(f).isArchived || f.writtenAt().After(first.modified))
+	})
+	if i >= 0 && r.doubt.Kind == "" {
+		r.doubt = replacedDoubt(l.listing[i], first)
+	}
+}
+
+// wasGoneAtReload reports whether a state is that of a change file which was not listed at a later full load. It has a size, but no stamp.
+func wasGoneAtReload(f *File, state manifest.Source) bool {
+	return state.Last.Line > 0 && state.Last.Digest == 0 && f.isChangeFile()
+}
+
+// doubtReturnedChanges plans a doubt if such a file is back. DMS would not write it again, so it comes from a backup or a slow copy, and
+// may belong to the load that the folder has now. It follows planMoves.
 func (p *planner) doubtReturnedChanges(pending []*step) {
-	i := slices.IndexFunc(pending, func(s *step) bool { return s.wasGoneAtReload && !s.IsEmpty })
+	i := slices.IndexFunc(pending, func(s *step) bool { return s.hasReturned && !s.IsEmpty })
 	if i < 0 {
 		return
 	}
-	reason := fmt.Sprintf("%s is back after a full load has replaced its rows, and does not count; remove it if DMS wrote it for an earlier load",
-		pending[i].file.Name)
-	p.doubts = append(p.doubts, manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason})
+	s := pending[i]
+	reason := s.file.Name + " is back after a full load has replaced its rows; remove it if DMS wrote it for an earlier load"
+	doubt := manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason}
+	if s.move != nil { // the commit of the move comes first, and the next plan would not know that the file has returned
+		s.move.doubt = doubt
+	} else {
+		p.doubts = append(p.doubts, doubt)
+	}
 }

@@ -208,7 +208,6 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	}
 
 	// Find out what the pending files are.
-	p.doubtReturnedChanges(pending)
 	order.findLate(p.steps)
 	areNext, err := p.areNext(pending)
 	if err != nil {
@@ -235,6 +234,7 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	if p.refusal != nil {
 		return p.plan, nil
 	}
+	p.doubtReturnedChanges(pending)
 	if p.reload == nil {
 		if err := p.findLeftOvers(pending); err != nil {
 			return nil, err

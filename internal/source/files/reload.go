@@ -307,6 +307,7 @@ func (l listedLoad) replace(r *reload) {
 			r.doubt = replacedDoubt(f, first)
 		}
 	}
+	l.doubtSupersededChanges(r, first)
 	l.findUnwritten(r, first)
 }
 
@@ -459,7 +460,9 @@ func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPat
 	for _, d := range p.full.deliveries {
 		isReplayed := d.first.isChangeFile() && slices.ContainsFunc(d.paths, func(k *knownPath) bool { return stays[k.listed] })
 		for _, k := range d.paths {
-			isNewlyGone := k.listed == nil && d.first.isFullLoad() && k.state.Last != (manifest.Fingerprint{})
+			isGonePart := k.listed == nil && d.first.isFullLoad()
+			isGoneChange := d.first.isChangeFile() && !d.isListed()
+			isNewlyGone := (isGonePart && k.state.Last != (manifest.Fingerprint{})) || (isGoneChange && k.state.Last.Digest != 0)
 			if isReplayed || stays[k.listed] || (k.IsSuperseded && !isNewlyGone) {
 				continue
 			}
@@ -468,10 +471,10 @@ func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPat
 			switch {
 			case k.listed != nil:
 				listed[k.listed] = k
-			case d.first.isFullLoad():
+			case isGonePart:
 				state.Last = manifest.Fingerprint{}
 				r.rewound = append(r.rewound, manifest.Source{Name: p.set.cursor(k.id)})
-			case d.first.isChangeFile() && !d.isListed():
+			case isGoneChange:
 				state.Last.Digest = 0 // see wasGoneAtReload
 			}
 			r.states = append(r.states, state)

@@ -46,12 +46,17 @@ func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 		if len(f.wrongKeys(f.outcome("n").rows)) == 0 && r.IntN(2) == 0 {
 			f.checkOldChangesStayOut(end.Add(3 * time.Hour))
 		}
-		f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
-		if o, _ := f.resync(resync.Delete); len(o.doubts) > 0 { // the manual says what to do if the doubt returns
-			f.retime(func() (time.Time, bool) { return end.Add(3 * time.Hour), true })
-		}
-		f.checkRemedy()
+		f.checkRemedyOfCopy(end.Add(3 * time.Hour))
 	})
+}
+
+// checkRemedyOfCopy is checkRemedy with the step that the manual gives for a doubt that returns: all files get one time.
+func (f *reloadedFolder) checkRemedyOfCopy(at time.Time) {
+	f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
+	if o, err := f.resync(resync.Delete); err != nil || len(o.doubts) > 0 {
+		f.retime(func() (time.Time, bool) { return at, true })
+	}
+	f.checkRemedy()
 }
 
 // checkOldChangesStayOut acknowledges the doubts of a right table. A copy of the folder must then leave it right.
@@ -177,27 +182,47 @@ func TestUnreadOldChangesStayOutAfterACopy(t *testing.T) {
 // A backup or a slow copy brings back a folder whose changes a load has replaced. The topic must not stay healthy without them.
 func TestChangesThatComeBackAreRightOrSuspect(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 5, 20, 200), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		f := newReloadedFolder(w)
 		f.isTidied, f.wasEasy, f.shape = false, false, 0
 		f.writeWholeLoad(1, 1+r.IntN(3))
-		f.cycle()
+		if r.IntN(3) > 0 {
+			f.cycle()
+		}
 		backup, table := slices.Clone(f.files), f.task.table
 
 		clears := func() { f.remove("a person", func(*writtenFile) bool { return true }) }
-		clears()
+		wasCleared := r.IntN(2) == 0
+		if wasCleared {
+			clears()
+		}
 		f.writeWholeLoad(1, r.IntN(2))
 		f.cycle()
+		if r.IntN(2) == 0 {
+			f.remove("a person", func(file *writtenFile) bool { return file.load < f.task.loads })
+			f.cycle()
+		}
+		if r.IntN(3) == 0 {
+			_, err := f.resync(resync.Delete)
+			f.Must(err)
+		}
+		f.acknowledges()
 		clears()
-		keepsTimes := r.IntN(2) == 0
+		keepsTimes, folder := r.IntN(2) == 0, ""
+		if keepsTimes || wasCleared { // otherwise it would look as if a person had archived the old changes before a third load
+			folder = pick(r, "", "archive/")
+		}
 		r.Shuffle(len(backup), func(i, j int) { backup[i], backup[j] = backup[j], backup[i] })
 		for _, file := range backup {
 			if r.IntN(3) == 0 {
 				_ = w.cycle() // the folder is incomplete, so only the end counts
 			}
 			file.load = f.task.loads
+			if file.layout == "" {
+				file.name = folder + file.name
+			}
 			if !keepsTimes {
 				file.written = f.task.now
 			}
@@ -205,6 +230,8 @@ func TestChangesThatComeBackAreRightOrSuspect(t *testing.T) {
 		}
 		f.task.table = table
 		f.checkCycle(nil)
-		f.checkRemedy()
-	})
+		f.checkRemedyOfCopy(f.task.now.Add(3 * time.Hour))
+	}
+	forSeeds(t, tier.Rounds(t, 5, 20, 200), test)
+	withSeed(t, 313, test) // rare: a kill right after the commit of a move
 }
