@@ -25,7 +25,7 @@ import (
 //   - The table is right or suspect, unless the files that the cycles have seen could also be those of a single load.
 //   - A task that clears its folder causes no doubt, unless a cycle runs during a load, or a load repeats the rows of a part.
 //   - Neither does a person who archives, compresses or copies its files.
-//   - A resync of a right table leaves it right or suspect.
+//   - A resync of a right table leaves it right or suspect, with the same exception as a cycle.
 //   - A resync makes the table right once the old files are removed.
 func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 	t.Parallel()
@@ -410,7 +410,12 @@ func (f *reloadedFolder) showsNewLoad(part, older *writtenFile, seen []*writtenF
 	case older.layout == "":
 		return !looksTouched && (isClearlyOlder || older.hasTimeOfDMS)
 	}
-	isNested := older.part == 1 && (isAbove(folder, olderFolder) || isAbove(olderFolder, folder))
+	// If its rows are now in a folder beside the part, a person may have moved the older one there, and added a second shard.
+	seemsMovedAside := slices.ContainsFunc(seen, func(file *writtenFile) bool {
+		isSame := path.Base(file.name) == path.Base(older.name) && len(older.rows) > 0 && slices.Equal(file.rows, older.rows)
+		return isSame && file.load == part.load && file.name != older.name && older.lastSeenIn < file.seenIn
+	})
+	isNested := older.part == 1 && !seemsMovedAside && (isAbove(folder, olderFolder) || isAbove(olderFolder, folder))
 	return older.layout != part.layout && (folder == olderFolder || isNested)
 }
 
@@ -426,7 +431,9 @@ func (f *reloadedFolder) checkRemedy() {
 		return
 	}
 	if len(f.wrongKeys(f.outcome("n").rows)) == 0 && f.IntN(2) == 0 {
-		if o, err := f.resync(""); err == nil && len(o.doubts) == 0 && len(f.wrongKeys(o.rows)) > 0 {
+		hidden := f.hiddenKeys() // these can be right by the chance of the order in which the cycles saw their files
+		o, err := f.resync("")
+		if err == nil && len(o.doubts) == 0 && slices.ContainsFunc(f.wrongKeys(o.rows), func(id int) bool { return !hidden[id] }) {
 			f.fail("a resync has broken the table")
 		}
 	}
