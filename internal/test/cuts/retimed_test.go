@@ -20,7 +20,7 @@ import (
 // then gives the files other times, which no longer show what is old. The table must be right or suspect, and the remedy must work.
 func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 10, 50, 500), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		f := newReloadedFolder(w)
@@ -47,7 +47,9 @@ func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 			f.checkOldChangesStayOut(end.Add(3 * time.Hour))
 		}
 		f.checkRemedyOfCopy(end.Add(3 * time.Hour))
-	})
+	}
+	forSeeds(t, tier.Rounds(t, 10, 50, 500), test)
+	withSeed(t, 870000077, test) // rare: the copy has an archived part without rows
 }
 
 // checkRemedyOfCopy is checkRemedy with the step that the manual gives for a doubt that returns: all files get one time.
