@@ -56,6 +56,12 @@ func (f *File) layout() string {
 	return fmt.Sprint(name[1] != "", name[2] != "", len(name[3]), endings)
 }
 
+// uncompressedLayout is layout without the ending of a compression, which a person may add when archiving a part.
+func (f *File) uncompressedLayout() string {
+	layout, _, _ := strings.Cut(f.layout(), ".")
+	return layout
+}
+
 // hasOtherLayout reports whether the path of a part shows that it is of another full load than a first part. Folders side by side
 // show nothing, since they may be those of shards.
 func hasOtherLayout(part, first *File) bool {

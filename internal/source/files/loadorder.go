@@ -195,6 +195,11 @@ func (o *loadOrder) laterLoadOfPart(part *File) leftOver {
 			}
 		}
 	}
+	if first := o.beginning.inFolder[part.home()]; first != nil && routeOf(part).isArchived {
+		if first.modified.After(part.modified) && first.uncompressedLayout() != part.uncompressedLayout() {
+			return leftOver{load: first}
+		}
+	}
 	first := o.written.ofSeries[part.seriesInLayout()] // a load with fewer parts can begin with the same rows
 	if first != nil && first.modified.Sub(part.modified) > copyTime {
 		return leftOver{load: first}

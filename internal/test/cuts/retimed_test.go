@@ -237,3 +237,23 @@ func TestChangesThatComeBackAreRightOrSuspect(t *testing.T) {
 	forSeeds(t, tier.Rounds(t, 5, 20, 200), test)
 	withSeed(t, 313, test) // rare: a kill right after the commit of a move
 }
+
+func TestAnUnreadArchivedPartWithAnotherKindOfNameIsADoubt(t *testing.T) {
+	for name, wasRead := range map[string]bool{"in a first cycle": false, "after its first part": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dmsOptions)
+			if wasRead {
+				names, err := w.runs("9 LOAD00000001.csv 1,1")
+				w.Must(err)
+				w.removes(names...)
+			}
+			_, err := w.runs("8 archive/LOAD00000001.csv 1,1", "8 archive/LOAD00000002.csv 2,1", "5 SEGMENT1_LOAD00000001.csv 1,2", "4 C I,3,2")
+			w.Must(err)
+			w.Equal("the doubts", w.outcome("n").doubts, []manifest.DoubtKind{manifest.DoubtLateFile})
+
+			w.removes("archive/LOAD00000001.csv", "archive/LOAD00000002.csv")
+			w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")
+			w.has("n", "1=2 3=2")
+		})
+	}
+}
