@@ -56,10 +56,10 @@ func (f *File) layout() string {
 	return fmt.Sprint(name[1] != "", name[2] != "", len(name[3]), endings)
 }
 
-// uncompressedLayout is layout without the ending of a compression, which a person may add when archiving a part.
+// uncompressedLayout is like layout, but ignores compression, which a person may add when archiving a part.
 func (f *File) uncompressedLayout() string {
-	layout, _, _ := strings.Cut(f.layout(), ".")
-	return layout
+	name := fullLoadName().FindStringSubmatch(f.Base())
+	return fmt.Sprint(name[1] != "", name[2] != "", len(name[3]), strings.Contains(f.Base(), ".parquet"))
 }
 
 // hasOtherLayout reports whether the path of a part shows that it is of another full load than a first part. Folders side by side

@@ -67,13 +67,17 @@ type firstParts struct {
 	newest          *File
 	inFolder, below map[string]*File // by folder
 	ofSeries        map[string]*File // by seriesInLayout
+	ofAnyLayout     map[string]*File // by loadSeries
 }
 
 func newFirstParts(files []*File) firstParts {
-	p := firstParts{inFolder: make(map[string]*File), below: make(map[string]*File), ofSeries: make(map[string]*File)}
+	p := firstParts{
+		inFolder: make(map[string]*File), below: make(map[string]*File), ofSeries: make(map[string]*File), ofAnyLayout: make(map[string]*File),
+	}
 	for _, f := range files {
 		home, series := f.home(), f.seriesInLayout()
 		p.newest, p.inFolder[home], p.ofSeries[series] = newer(p.newest, f), newer(p.inFolder[home], f), newer(p.ofSeries[series], f)
+		p.ofAnyLayout[f.loadSeries()] = newer(p.ofAnyLayout[f.loadSeries()], f)
 		for folder := range foldersOf(home[:max(0, len(home)-1)]) {
 			p.below[folder] = newer(p.below[folder], f)
 		}
@@ -201,6 +205,9 @@ func (o *loadOrder) laterLoadOfPart(part *File) leftOver {
 		}
 	}
 	first := o.written.ofSeries[part.seriesInLayout()] // a load with fewer parts can begin with the same rows
+	if routeOf(part).isArchived {
+		first = o.written.ofAnyLayout[part.loadSeries()] // the part may have been compressed
+	}
 	if first != nil && first.modified.Sub(part.modified) > copyTime {
 		return leftOver{load: first}
 	}

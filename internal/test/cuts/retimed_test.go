@@ -257,3 +257,22 @@ func TestAnUnreadArchivedPartWithAnotherKindOfNameIsADoubt(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCompressionOfAnArchivedPartIsIgnored(t *testing.T) {
+	t.Run("an old part is a doubt", func(t *testing.T) {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(9 * time.Hour)
+		w.put("data/archive/LOAD00000002.csv.gz", gzipOf([]byte("id,n\n2,1\n")))
+		w.writesAgo(time.Hour)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "1,2"}, "1=2 2=1", manifest.DoubtLateFile)
+	})
+	t.Run("a part of the load is no doubt", func(t *testing.T) {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(2 * time.Minute)
+		w.put("data/archive/LOAD00000002.gz.parquet", parquetOf(schemaOf("#id", "#n"), []string{`{"id":2,"n":1}`}))
+		w.writesAgo(time.Minute)
+		w.put("data/LOAD00000001.parquet", parquetOf(schemaOf("#id", "#n"), []string{`{"id":1,"n":1}`}))
+		w.Must(w.cycle())
+		w.has("n", "1=1 2=1")
+	})
+}
