@@ -205,10 +205,14 @@ func (o *loadOrder) laterLoadOfPart(part *File) leftOver {
 		}
 	}
 	first := o.written.ofSeries[part.seriesInLayout()] // a load with fewer parts can begin with the same rows
+	allowed := copyTime
 	if routeOf(part).isArchived {
 		first = o.written.ofAnyLayout[part.loadSeries()] // the part may have been compressed
+		if part.isFirstPart() {
+			allowed = 0 // a load has only one such part, and a copy of it would be later
+		}
 	}
-	if first != nil && first.modified.Sub(part.modified) > copyTime {
+	if first != nil && first.modified.Sub(part.modified) > allowed {
 		return leftOver{load: first}
 	}
 	return leftOver{}

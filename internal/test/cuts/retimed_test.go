@@ -266,6 +266,13 @@ func TestTheCompressionOfAnArchivedPartIsIgnored(t *testing.T) {
 		w.writesAgo(time.Hour)
 		w.syncs("LOAD00000001.csv", []string{"id,n", "1,2"}, "1=2 2=1", manifest.DoubtLateFile)
 	})
+	t.Run("a second first part is a doubt within the hour", func(t *testing.T) {
+		w := newWorld(t, dmsOptions)
+		w.writesAgo(30 * time.Minute)
+		w.put("data/archive/LOAD00000001.csv.gz", gzipOf([]byte("id,n\n2,1\n")))
+		w.writesAgo(time.Minute)
+		w.syncs("LOAD00000001.csv", []string{"id,n", "1,2"}, "1=2 2=1", manifest.DoubtLateFile)
+	})
 	t.Run("a part of the load is no doubt", func(t *testing.T) {
 		w := newWorld(t, dmsOptions)
 		w.writesAgo(2 * time.Minute)
