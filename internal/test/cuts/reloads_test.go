@@ -248,12 +248,16 @@ func TestALoadOfOneShardKeepsAShardThatHasOnlyChanges(t *testing.T) {
 }
 
 func TestANewLoadWithTheTimeOfAnOldChangeIsADoubt(t *testing.T) {
-	w := newWorld(t, dmsOptions)
-	names, err := w.runs("5 LOAD00000001.csv 1,1", "4 C U,1,2")
-	w.Must(err)
-	w.writesAgo(time.Hour)
-	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
-	w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
+	for name, folder := range map[string]string{"in its place": "", "in an archive": "archive/"} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, dmsOptions)
+			names, err := w.runs("5 LOAD00000001.csv 1,1", "4 "+folder+"C U,1,2")
+			w.Must(err)
+			w.writesAgo(time.Hour)
+			w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
+			w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
+		})
+	}
 }
 
 func TestALoadReplacesTheChangesOfAnEarlierFolderWithADoubt(t *testing.T) {

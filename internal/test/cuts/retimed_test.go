@@ -145,15 +145,6 @@ func TestChangesThatArriveBeforeANewLoadCount(t *testing.T) {
 	}
 }
 
-func TestANewLoadWithTheTimeOfAnArchivedChangeIsADoubt(t *testing.T) {
-	w := newWorld(t, dmsOptions)
-	names, err := w.runs("5 LOAD00000001.csv 1,1", "4 archive/C U,1,2")
-	w.Must(err)
-	w.writesAgo(time.Hour)
-	w.put("data/"+names[1], []byte("Op,id,n\nU,1,2\n"))
-	w.syncs("LOAD00000001.csv", []string{"id,n", "1,3"}, "1=3", manifest.DoubtLateFile)
-}
-
 func TestANewShardBesideACopiedOneIsNoDoubt(t *testing.T) {
 	w := newWorld(t, dmsOptions)
 	names, err := w.runs("9 eu/LOAD00000001.csv 1,1", "8 eu/C U,1,2")
