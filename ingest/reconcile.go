@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -47,10 +46,6 @@ type ReconcileSettings struct {
 	// HadRecord reports whether the source has a record of an erased key, which the log may lack. A key without any is absent
 	// like every other. If it is nil, all erased keys had one.
 	HadRecord func(key []byte) bool
-
-	// Kept returns the value that a key gets if the log has no message of it. It must not modify its argument, and is for calls that delete
-	// no absent keys. If it is nil, these keys stay as they are. One that gets another value counts as both absent and changed.
-	Kept func(value []byte) []byte
 
 	// ContinuesLedger adds the differences to the last ledger, because later ledgers belong to the source.
 	ContinuesLedger bool
@@ -101,7 +96,7 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	defer d.join.Close()
 	r := &reconciliation{
 		differenceReader: differenceReader{differences: d, types: s.types},
-		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord, kept: settings.Kept,
+		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
 		addsTimedDeletes: settings.AddsTimedDeletes, mayLackMarks: slices.ContainsFunc(base.Doubts, isUnmarkedLoss),
 	}
 	if err := r.read(settings.Wanted); err != nil {
@@ -138,7 +133,6 @@ type reconciliation struct {
 	hasOtherKeys     bool
 	addsTimedDeletes bool
 	hadRecord        func(key []byte) bool
-	kept             func(value []byte) []byte
 	mayLackMarks     bool // an earlier release has stored inexact rows without marks
 
 	counts     Differences
@@ -224,26 +218,9 @@ func (r *reconciliation) compare(ctx context.Context, topic, log *reconcile.Stat
 		at = reconcile.Place{Part: reconcile.Deletes, Number: topic.Number}
 	case reconcile.Absent:
 		at = reconcile.Place{Part: reconcile.Absences, Number: topic.Number}
-		if revised := r.revised(held); revised != nil {
-			r.counts.Changed++
-			at, want = reconcile.Place{Part: reconcile.Rows, Number: r.count + topic.Number}, revised
-		}
 	}
 	_, err := r.join.Overwrite(at, held, want)
 	return err
-}
-
-// revised returns a kept row with its new value, or nil if it has no other one.
-func (r *reconciliation) revised(held *segments.Message) *segments.Message {
-	if r.kept == nil {
-		return nil
-	}
-	row := *held
-	row.Value = r.kept(held.Value)
-	if bytes.Equal(row.Value, held.Value) {
-		return nil
-	}
-	return &row
 }
 
 // outcomeOf is reconcile.Compare with the expiry and the event times of the topic. It clears the mark of a wanted row that the topic

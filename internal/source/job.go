@@ -53,6 +53,7 @@ type Env struct {
 	ResyncOf  *manifest.Manifest
 	Omit      func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
 	RejectsOf *RejectsOf
+	Schemas   *SchemaReplay
 
 	// AlsoDrop is not nil if a resync imports the backlog of a database with the topic's earlier options. It has the new drop.
 	AlsoDrop []string

@@ -3,7 +3,6 @@ package source
 import (
 	"cmp"
 	"context"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -51,14 +49,15 @@ func (t *Import) mayHaveAvro(s format.Settings) bool {
 type schemaGuard struct {
 	into     *Import
 	settings ingest.Settings
-	value    mapping.Path // at which a record has what is stored. Schemas and options describe the whole record
+	value    mapping.Path     // at which a record has what is stored. Schemas and options describe the whole record
+	dropper  *mapping.Dropper // removes what a default would bring back, such as a field in one key of a map
 
 	rules map[*evolution.Schema]*reader // for the records of each schema that has passed
 }
 
 func newSchemaGuard(into *Import, s ingest.Settings) *schemaGuard {
 	value, _ := mapping.ParsePath(cmp.Or(s.Format.Value, ".")) // the settings were validated
-	return &schemaGuard{into: into, settings: s, value: value}
+	return &schemaGuard{into: into, settings: s, value: value, dropper: mapping.NewDropper(s.Format.Drop, value, new(mapping.Findings))}
 }
 
 // reader is how the newest schema reads the records of another one.
@@ -74,7 +73,7 @@ func (g *schemaGuard) Knows(rec *format.Record) bool {
 	}
 	r, isKnown := g.rules[own]
 	if isKnown {
-		r.apply(rec)
+		g.apply(r, rec)
 	}
 	return isKnown
 }
@@ -86,7 +85,7 @@ func (g *schemaGuard) hasRow(rec *format.Record) bool {
 }
 
 // apply keeps the fingerprint of the record, which must not depend on the schemas that have come before it.
-func (r *reader) apply(rec *format.Record) {
+func (g *schemaGuard) apply(r *reader, rec *format.Record) {
 	if r.rules == nil {
 		return
 	}
@@ -95,7 +94,8 @@ func (r *reader) apply(rec *format.Record) {
 	}
 	rec.Messages, rec.Types = slices.Clone(rec.Messages), r.types
 	for i := range rec.Messages {
-		rec.Messages[i].Value = r.rules.Apply(rec.Messages[i].Value)
+		m := &rec.Messages[i]
+		m.Value = g.dropper.AfterChange(m.Value, r.rules.Apply(m.Value))
 	}
 }
 
@@ -136,10 +136,7 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		}
 		g.doubtStrandedName(evolution.Chain{own.Rules}, newest)
 	}
-	rules := own.Rules.Effective()
-	hasNewRules := rules != nil && (newest == nil || !rules.Equal(newest.Rules.Effective()))
-	mayHaveRows := newest != nil || !m.Last.IsNone()
-	if hasNewRules && mayHaveRows && !m.IsEventTable() && !mapping.HasFact(facts, mapping.SeveralRecords) {
+	if g.changesRows(m, own) {
 		return g.into.beginSearch(), nil
 	}
 	g.passNewest(rec, own)
@@ -237,45 +234,24 @@ func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 		g.rules = make(map[*evolution.Schema]*reader)
 	}
 	g.rules[record.NotesOf(rec).Schema] = r
-	r.apply(rec)
+	g.apply(r, rec)
 }
 
 func (g *schemaGuard) passNewest(rec *format.Record, own *evolution.Schema) {
 	clear(g.rules)
 	own.Replace(g.into.Saved.Schema)
+	if replay := g.into.Env.Schemas; replay != nil {
+		replay.add(own, rec.Types, g.into.Saved.Schema == nil)
+	}
 	g.into.Saved.SetSchema(own)
 	g.pass(rec, nil)
 }
 
 func (g *schemaGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *format.Record) error {
 	own := g.schemaOf(rec)
-	moves := ingest.Moves{
-		With: m, ChangesValues: true,
-		Stored: Read(ctx, g.into.Topic, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, Version: readerlib.Numbered(m.Version)}),
-		Move: func(row *segments.Message) error {
-			row.Value = own.Rules.Apply(row.Value)
-			return nil
-		},
-	}
-	stored, err := m.DeclaredTypes(ctx)
-	if err != nil {
+	if _, err := g.changeRows(ctx, m, own, rec.Types); err != nil {
 		return err
 	}
-	renamed := own.Rules.ApplyToType(stored)
-	for i, f := range stored.Fields {
-		if now := renamed.Fields[i].Name; now != f.Name {
-			g.into.Doubts.Raise(manifest.DoubtLostColumn, "a schema has renamed %q to %q", f.Name, now)
-		}
-	}
-	hasOnlySchemas := len(g.into.Saved.Ways) == 1 && !g.into.Saved.Late // other inputs may have columns that no type declares
-	if hasOnlySchemas && !reflect.DeepEqual(renamed, stored) {
-		moves.Types = new(renamed.Join(*rec.Types))
-	}
-	moved, err := ingest.MoveKeys(ctx, g.into.Topic, moves, g.settings)
-	if err != nil {
-		return err
-	}
-	g.into.Result.Messages += moved.Messages
 	g.passNewest(rec, own)
 	return nil
 }

@@ -93,6 +93,9 @@ func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice,
 		c.warn("the topic drops the column %q, which no row has had so far; if the name is misspelled, the column that was meant is stored", name)
 	}
 	c.Drop, i.log = drop, cmp.Or(i.log, c.logName())
+	if i.before != nil && !i.base.Last.IsNone() && i.before.LeavesOut(c.Drop, c.Value) {
+		mapping.AddFact(&i.findings, mapping.IncompleteRows)
+	}
 	i.prepareTimeUnit(ctx, c.Way)
 	switch isRekeyed := i.before != nil && i.before.checkKey(c.Way) != nil; {
 	case isRekeyed && len(i.Ways) == 0:

@@ -12,6 +12,7 @@ import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"fmt"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"reflect"
@@ -122,6 +123,23 @@ func parse(text string, m *manifest.Manifest) (memory Memory, err error) {
 		memory.EarlierColumns = memory.EarlierColumns.With(w.Columns)
 	}
 	return memory, nil
+}
+
+// With returns the memory as a topic has it, with a newest schema, which may be nil, and some more facts.
+func (m Memory) With(schema *evolution.Schema, facts ...mapping.Fact) (manifest.Reading, error) {
+	all := make(mapping.Facts)
+	maps.Copy(all, m.Facts)
+	for _, fact := range facts {
+		all[fact] = true
+	}
+	m.Schema, m.Facts = schema, all
+	return m.stored()
+}
+
+// LeavesOut reports whether the remembered options leave out values that are stored with other columns to drop and another path of the value.
+func (m Memory) LeavesOut(drop []string, value string) bool {
+	hasOtherEnvelope := func(w Way) bool { return w.hasEnvelope() && !isSamePath(w.Value, value) }
+	return len(without(m.Drop, drop)) > 0 || m.find(hasOtherEnvelope) != nil
 }
 
 // stored returns the memory as a topic has it.

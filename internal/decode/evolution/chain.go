@@ -25,6 +25,56 @@ func (s *Schema) allRenames() []Rename {
 	return append(slices.Clip(s.Renames), Rename{s.ID, own})
 }
 
+// RenamesBefore returns the oldest renames of s, up to the first whose id is not lower than a given one. s may be nil.
+func (s *Schema) RenamesBefore(id int) []Rename {
+	if s == nil {
+		return nil
+	}
+	all := s.allRenames()
+	if end := slices.IndexFunc(all, func(r Rename) bool { return r.ID >= id }); end >= 0 {
+		return all[:end]
+	}
+	return all
+}
+
+// Lacks reports whether a topic whose newest schema is s has missed a schema that another topic has read from the same source: the
+// newest one of that topic, or an earlier one with aliases. s may be nil.
+func (s *Schema) Lacks(other *Schema) bool {
+	if s == nil {
+		return true
+	}
+	if !s.IsLike(other) {
+		return false
+	}
+	if other.ID != s.ID && other.Follows(s) {
+		return true
+	}
+	known := s.allRenames()
+	return slices.ContainsFunc(other.allRenames(), func(r Rename) bool {
+		return r.ID != s.ID && !slices.ContainsFunc(known, func(k Rename) bool { return k.ID == r.ID || k.Rules.Equal(r.Rules) })
+	})
+}
+
+// ForIncompleteRows returns the rules for rows of an older schema that may lack values which their records had. A default would stand
+// for such a value, so only the top-level fields that are new keep theirs. older may be nil.
+func (s *Schema) ForIncompleteRows(older *Schema) *Rules {
+	if s.Rules == nil || older == nil {
+		return s.Rules.onlyAliases()
+	}
+	isOld := func(name string) bool {
+		return slices.ContainsFunc(slices.Concat(older.Fields, older.Dropped), func(field string) bool { return withoutSuffix(field) == withoutSuffix(name) })
+	}
+	rules := &Rules{Fields: slices.Clone(s.Rules.Fields)}
+	for i := range rules.Fields {
+		f := &rules.Fields[i]
+		f.Inner = f.Inner.onlyAliases()
+		if isOld(f.Name) || slices.ContainsFunc(f.Aliases, isOld) {
+			f.Default = nil
+		}
+	}
+	return rules
+}
+
 // Restrict limits the fields and the rules of a schema to those that a type has; see Rules.Within.
 func (s *Schema) Restrict(t declared.Type) {
 	var stored []string
@@ -108,14 +158,6 @@ func (c Chain) strands(fields []string) bool {
 		}
 	}
 	return false
-}
-
-// OnlyAliases returns the chain without its defaults.
-func (c Chain) OnlyAliases() (left Chain) {
-	for _, r := range c {
-		left = append(left, r.onlyAliases())
-	}
-	return left
 }
 
 // Apply is Rules.Apply.

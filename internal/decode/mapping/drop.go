@@ -127,6 +127,21 @@ func (d *Dropper) Append(dst, row []byte) ([]byte, error) {
 	return d.appendObject(dst, object, d.steps), nil
 }
 
+// AfterChange returns a changed row without the columns, unless the row had one of them before the change.
+func (d *Dropper) AfterChange(before, after []byte) []byte {
+	if len(d.steps) == 0 || bytes.Equal(before, after) {
+		return after
+	}
+	without, err := d.Append(nil, after)
+	if err != nil || len(d.removed) == 0 {
+		return after
+	}
+	if _, err := d.Append(nil, before); err != nil || len(d.removed) > 0 {
+		return after
+	}
+	return without
+}
+
 // appendObject adds the object that the scanner has just read.
 func (d *Dropper) appendObject(dst, object []byte, steps []*step) []byte {
 	firstMember, firstStep := len(d.members), len(d.inner)

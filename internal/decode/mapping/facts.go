@@ -20,6 +20,8 @@ const (
 	Reshaped Fact = "reshaped"
 	// SeveralRecords says that the values have had schemas of different records, so none of these can read all stored rows.
 	SeveralRecords Fact = "several_records"
+	// IncompleteRows says that stored rows may lack values which the options no longer leave out, so a missing field needs no default.
+	IncompleteRows Fact = "incomplete_rows"
 )
 
 // Facts is a set. As an object of JSON, it lets a backfill merge the sets of its tasks.

@@ -12,6 +12,7 @@
 // Where to find it:
 //
 //   - Whether a record was sent before or after an erasure: cursors.go.
+//   - What becomes of the Avro schemas that only one of the two topics has read: schemas.go.
 //   - How the rows of a Postgres table without a key are matched: twins.go.
 package resync
 
@@ -26,6 +27,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
@@ -128,6 +130,8 @@ type run struct {
 
 	hasCaughtUp bool // the ordinary import has succeeded
 
+	beginsWithSchema bool // the scratch topic gets the newest schema of the topic; see errLacksSchema
+
 	scratch *scratch // is kept for the next try, which reads only what is new
 }
 
@@ -213,6 +217,11 @@ func (r *run) reconcile(ctx context.Context) error {
 	}
 	r.scratch.sieve.setVersion(base) // a cycle may have read more of the source since the last try
 	wanted, err := r.scratch.fill(ctx)
+	if err == errLacksSchema {
+		r.close()
+		r.beginsWithSchema = true
+		return r.reconcile(ctx)
+	}
 	if err != nil {
 		r.close() // a changed input would not fit what it has
 		if errors.Is(err, source.ErrEmpty) {
@@ -232,14 +241,29 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	hasChanged, err := r.evolve(ctx, &binding, memory)
+	if err != nil {
+		return err
+	}
+	if hasChanged {
+		return r.reconcile(ctx)
+	}
+	decide := func(d ingest.Differences) (ingest.Decision, error) {
+		decision, err := p.decide(d)
+		facts := factsOfKept(binding.Memory, memory, r.match.Options.Format.Value)
+		if err == nil && r.result.Kept > 0 && len(facts) > 0 {
+			decision.Takeover.From, err = r.scratch.addFacts(ctx, memory, facts)
+		}
+		return decision, err
+	}
 	// No event replaces or deletes a row under an earlier primary key, so an erased key must not keep one there.
 	hadRecord := func(key []byte) bool { return r.scratch.sieve.hasMet(key) && memory.Keys.Allow(key) }
 	// With unchanged options, the topic has had the deletes of the source and their times already.
 	addsTimedDeletes := len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
 		With: base, Stored: reader.Messages(ctx), Wanted: r.wantedMessages(ctx, base, wanted), HeldBack: r.scratch.heldBack(ctx), Types: &types,
-		HasOtherKeys: binding.HasOtherKeys(), HadRecord: hadRecord, AddsTimedDeletes: addsTimedDeletes, Kept: r.readerOfKept(base, &binding, memory),
-		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
+		HasOtherKeys: binding.HasOtherKeys(), HadRecord: hadRecord, AddsTimedDeletes: addsTimedDeletes,
+		Decide: decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
 	return err
@@ -277,11 +301,21 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 			return nil, fmt.Errorf("find the records of erased keys with the earlier options: %w", err)
 		}
 	}
-	memory, err := binding.Memory.ForResync(binding.Stored.Options, binding.Changed)
+	replay := &source.SchemaReplay{Known: knownSchema(base, binding)}
+	var first *evolution.Schema
+	if r.beginsWithSchema {
+		first, replay.Known = replay.Known, nil
+	}
+	memory, err := binding.Memory.ForResync(binding.Stored.Options, binding.Changed, first)
 	if err != nil {
 		return nil, err
 	}
-	return r.openScratch(ctx, s, r.match.Options, memory)
+	opened, err := r.openScratch(ctx, s, r.match.Options, memory)
+	if err != nil {
+		return nil, err
+	}
+	opened.env.Schemas = replay
+	return opened, nil
 }
 
 // findErased is the first pass of the sieve. It leaves the options to what the topic remembers.
@@ -296,7 +330,7 @@ func (r *run) findErased(ctx context.Context, s *sieve, binding *source.Rebindin
 	}
 	o.Format, o.ResetReading, o.Snapshot = earlier.In(o.Format), false, binding.Stored.Options["snapshot"] != nil
 	o.Rejects, o.MaxRejects = "none", math.MaxInt64
-	memory, err := binding.Memory.ForResync(nil, nil)
+	memory, err := binding.Memory.ForResync(nil, nil, nil)
 	if err != nil {
 		return err
 	}
@@ -358,7 +392,7 @@ func (s *scratch) holdsFor(m *manifest.Manifest) bool {
 	return m.ErasedIn == was.ErasedIn && m.Settings == was.Settings && !hasReadHeldBack
 }
 
-// fill imports what the scratch topic lacks, and returns its latest version.
+// fill imports what the scratch topic lacks, and returns its latest version. One of its errors is errLacksSchema.
 func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	added, err := s.match.Import(ctx, s.env, s.topic)
 	s.rejected += added.Rejected
@@ -368,5 +402,9 @@ func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 		return nil, source.OfComparison(err)
 	}
 	s.match.Options.ResetReading = false
-	return s.topic.Latest(ctx)
+	wanted, err := s.topic.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return wanted, s.checkSchemas(ctx, wanted)
 }

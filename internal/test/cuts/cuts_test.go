@@ -239,11 +239,13 @@ func (w *world) cycle() error {
 }
 
 // kill runs a cycle that loses its store at a request, which may still take effect.
-func (w *world) kill(at int64) {
+func (w *world) kill(at int64) { w.killWith(pipeline.Env{}, at) }
+
+func (w *world) killWith(env pipeline.Env, at int64) {
 	ctx, cancel := context.WithCancel(w.Context())
 	defer cancel()
 	last := pick(w.Rand, fault.Before, fault.After)
-	env := pipeline.Env{Store: fault.New(w.Store, func(op fault.Op) fault.Fault {
+	env.Store = fault.New(w.Store, func(op fault.Op) fault.Fault {
 		switch {
 		case op.N < at:
 			return fault.None
@@ -252,7 +254,7 @@ func (w *world) kill(at int64) {
 		}
 		cancel()
 		return fault.Before
-	})}
+	})
 	env.Topics.Sleep = func(context.Context, time.Duration) error { return nil }
 	env.Topics.Pause = func(context.Context, int) error { return errors.New("killed") }
 	_, _ = w.Try(ctx, env) // only what it has stored matters

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -93,13 +94,13 @@ func TestARowThatAResyncKeepsFollowsTheSchemaThatTheResyncHasRead(t *testing.T) 
 				{"name":"tier","type":"string","default":"free"}`))
 			take(0, 2)
 			w.Must(w.cycle())
-			w.removeFirstRecord()
+			w.removeRecordsBefore(1)
 			take(2, 3)
 
 			w.Text = strings.Replace(w.Text, "[mail]", "[mail, contact]", 1)
 			result := w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Keep}, "")[0]
 			w.Must(result.Err)
-			w.Equal("the kept and the changed rows", []int64{result.Resync.Kept, result.Resync.Changed}, "[1 2]")
+			w.Equal("the kept rows", result.Resync.Kept, 1)
 			w.Equal("the rows", w.outcome("").rows, `[a={"title":"A","tier":"free"} b={"title":"B","tier":"free"} c={"title":"C","tier":"paid"}]`)
 		})
 	}
@@ -113,7 +114,7 @@ func TestARowThatAResyncKeepsGetsNoDefaultForAValueThatWasDropped(t *testing.T) 
 	take(0, 1)
 	w.Must(w.cycle())
 	take(1, 2)
-	w.removeFirstRecord()
+	w.removeRecordsBefore(1)
 	w.Text = strings.Replace(w.Text, ", drop: [u.tier]", "", 1)
 	w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Keep}, "")[0].Err)
 	w.Equal("the rows", w.outcome("").rows, `[a={"title":"A","u":{}} b={"title":"B","u":{"tier":"paid"}}]`)
@@ -127,18 +128,64 @@ func TestARowThatASecondResyncKeepsFollowsEachRename(t *testing.T) {
 	keep := func() { w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Keep}, "")[0].Err) }
 	take(0, 2)
 	w.Must(w.cycle())
-	w.removeFirstRecord()
+	w.removeRecordsBefore(1)
 	keep()
 	take(2, 4)
 	keep()
 	w.Equal("the rows", w.outcome("label").rows, "[a=A b=B c=C d=D]")
 }
 
-// removeFirstRecord does to the source of Kafka what its retention would do.
-func (w *world) removeFirstRecord() {
+func TestADefaultDoesNotBringBackAFieldThatOneKeyOfAMapDrops(t *testing.T) {
+	const prices = `{"name":"m","type":{"type":"map","values":{"type":"record","name":"In","fields":[{"name":"n","type":"long"}%s]}}}`
+	w := newWorld(t, "")
+	old := framed(1, 2, "k", 1, "other", 2, 0)
+	records := []record{{[]byte("a"), framed(2, 1, "k", 1, "USD", 0)}, {[]byte("b"), old}, {[]byte("c"), framed(3, 1, "k", 1, "USD", "x", 0)}, {[]byte("d"), old}}
+	const currency = `,{"name":"cur","type":"string","default":"EUR"}`
+	w.sends(", drop: m.k.cur", records, rowOf(fmt.Sprintf(prices, "")), rowOf(fmt.Sprintf(prices, currency)),
+		rowOf(fmt.Sprintf(prices, currency+`,{"name":"u","type":"string","default":"-"}`)))(0, 4)
+	w.Must(w.cycle())
+	const both = `{"m":{"k":{"n":1,"u":"-"},"other":{"n":2,"cur":"EUR","u":"-"}}}`
+	w.Equal("the rows", w.outcome("").rows, `[a={"m":{"k":{"n":1,"u":"-"}}} b=`+both+` c={"m":{"k":{"n":1,"u":"x"}}} d=`+both+`]`)
+}
+
+func TestARowFromAnEnvelopeGetsNoDefaultOfTheEnvelope(t *testing.T) {
+	w := newWorld(t, "")
+	schema := rowOf(`{"name":"op","type":"string","default":"c"},{"name":"row","type":{"type":"record","name":"In","fields":[{"name":"n","type":"long"}]}}`)
+	take := w.sends(", value: row", []record{{[]byte("a"), framed(1, "u", 1)}, {[]byte("b"), framed(1, "u", 2)}}, schema)
+	take(0, 1)
+	w.Must(w.cycle())
+	take(1, 2)
+	w.Text = strings.Replace(w.Text, "value: row", "reset-reading: true", 1)
+	w.Must(w.cycle())
+	w.Equal("the rows", w.outcome("").rows, `[a={"n":1} b={"op":"u","row":{"n":2}}]`)
+}
+
+func TestAResyncFollowsASchemaWhoseRecordsKafkaHasCompactedAway(t *testing.T) {
+	w := newWorld(t, "")
+	cluster := kfake.MustCluster(kfake.NumBrokers(1))
+	t.Cleanup(cluster.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+	w.Must(err)
+	defer client.Close()
+	_, err = kadm.NewClient(client).CreateTopic(w.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "k")
+	w.Must(err)
+	for i, key := range []string{"a", "b", "b", "c"} {
+		w.Must(client.ProduceSync(w.Context(), &kgo.Record{Topic: "k", Key: []byte(key), Value: framed(min(i+1, 3), key)}).FirstErr())
+	}
+	w.reads(fmt.Sprintf("from: 'kafka://%s/k'%s", cluster.ListenAddrs()[0], w.registry(rowOf(`{"name":"name","type":"string"}`),
+		rowOf(`{"name":"title","type":"string","aliases":["name"]}`), rowOf(`{"name":"label","type":"string","aliases":["title"]}`))))
+	w.Must(w.cycle())
+	cluster.Compact()
+
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	w.Equal("the rows", w.outcome("").rows, `[a={"label":"a"} b={"label":"b"} c={"label":"c"}]`)
+}
+
+// removeRecordsBefore does to the source of Kafka what its retention would do.
+func (w *world) removeRecordsBefore(offset int) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(regexp.MustCompile(`kafka://([^/]+)`).FindStringSubmatch(w.Text)[1]))
 	w.Must(err)
 	defer client.Close()
-	_, err = kadm.NewClient(client).DeleteRecords(w.Context(), kadm.Offsets{"k": {0: {Topic: "k", At: 1}}})
+	_, err = kadm.NewClient(client).DeleteRecords(w.Context(), kadm.Offsets{"k": {0: {Topic: "k", At: int64(offset)}}})
 	w.Must(err)
 }
