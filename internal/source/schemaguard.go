@@ -107,6 +107,9 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 		stored = *rec.Types
 	}
 	own.Restrict(stored)
+	if replay := g.into.Env.Schemas; replay.HasKnown() && own.IsLike(replay.known) {
+		own.AddNamesOf(replay.known) // the source may have lost the schema that links two of them
+	}
 	return &own
 }
 
@@ -136,8 +139,13 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		}
 		g.doubtStrandedName(evolution.Chain{own.Rules}, newest)
 	}
-	if g.changesRows(m, own) {
+	switch hasOwnPosition := rec.ID.Valid && !rec.Copy.Valid; {
+	case !g.changesRows(m, own):
+	case !hasOwnPosition:
 		return g.into.beginSearch(), nil
+	default:
+		g.into.Doubts.Raise(manifest.DoubtInput, "older rows lack the aliases and defaults of a new schema, because the source assigns the positions "+
+			"and none is free for changed rows; acknowledge this doubt, or give the records of that schema a new topic")
 	}
 	g.passNewest(rec, own)
 	return true, nil
@@ -239,17 +247,15 @@ func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 
 func (g *schemaGuard) passNewest(rec *format.Record, own *evolution.Schema) {
 	clear(g.rules)
-	own.Replace(g.into.Saved.Schema)
-	if replay := g.into.Env.Schemas; replay != nil {
-		replay.add(own, rec.Types, g.into.Saved.Schema == nil)
-	}
+	g.into.Env.Schemas.add(own, rec.Types)
+	own.Replace(g.into.Saved.Schema, g.skippedBefore(own)...)
 	g.into.Saved.SetSchema(own)
 	g.pass(rec, nil)
 }
 
 func (g *schemaGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *format.Record) error {
 	own := g.schemaOf(rec)
-	if _, err := g.changeRows(ctx, m, own, rec.Types); err != nil {
+	if _, err := g.changeRows(ctx, m, own, *rec.Types); err != nil {
 		return err
 	}
 	g.passNewest(rec, own)

@@ -136,7 +136,7 @@ func (m Memory) With(schema *evolution.Schema, facts ...mapping.Fact) (manifest.
 	return m.stored()
 }
 
-// LeavesOut reports whether the remembered options leave out values that are stored with other columns to drop and another path of the value.
+// LeavesOut reports whether the remembered options leave out values that the given drop and value would store.
 func (m Memory) LeavesOut(drop []string, value string) bool {
 	hasOtherEnvelope := func(w Way) bool { return w.hasEnvelope() && !isSamePath(w.Value, value) }
 	return len(without(m.Drop, drop)) > 0 || m.find(hasOtherEnvelope) != nil

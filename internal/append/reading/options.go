@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
-	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -112,12 +111,11 @@ func IsSyntax(name string) bool {
 
 // ForResync returns the memory with which a source is read again from its beginning, after some options have changed.
 // earlier are the options before. What the topic remembers from elsewhere still holds, above all the spelling of its keys.
-// schema is the newest one of Avro to begin with, and usually nil.
-func (m Memory) ForResync(earlier Options, changed []string, schema *evolution.Schema) (manifest.Reading, error) {
+func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, error) {
 	if slices.ContainsFunc(changed, MakesKeys) {
 		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit, EarlierColumns: m.EarlierColumns}
 	}
-	m.Facts, m.Schema = tablesBeforeResync(m.Facts), schema // the others hold only behind the records that have shown them
+	m.Facts, m.Schema = tablesBeforeResync(m.Facts), nil // the others hold only behind the records that have shown them
 	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}

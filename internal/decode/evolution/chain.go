@@ -25,33 +25,33 @@ func (s *Schema) allRenames() []Rename {
 	return append(slices.Clip(s.Renames), Rename{s.ID, own})
 }
 
-// RenamesBefore returns the oldest renames of s, up to the first whose id is not lower than a given one. s may be nil.
-func (s *Schema) RenamesBefore(id int) []Rename {
-	if s == nil {
+// WithoutDrops returns the schema with aliases that also rename the dropped fields, for rows that were read with other columns to drop.
+func (s *Schema) WithoutDrops() *Schema {
+	all := *s
+	all.Rules, all.Renames = s.Rules.withoutDrops(), slices.Clone(s.Renames)
+	for i := range all.Renames {
+		all.Renames[i].Rules = all.Renames[i].Rules.withoutDrops()
+	}
+	return &all
+}
+
+// withoutDrops returns the rules with no field marked as dropped. r may be nil.
+func (r *Rules) withoutDrops() *Rules {
+	if r == nil {
 		return nil
 	}
-	all := s.allRenames()
-	if end := slices.IndexFunc(all, func(r Rename) bool { return r.ID >= id }); end >= 0 {
-		return all[:end]
+	all := r.withEach(r.Each.withoutDrops())
+	for _, f := range r.Fields {
+		f.IsDropped, f.Inner = false, f.Inner.withoutDrops()
+		all.Fields = append(all.Fields, f)
 	}
 	return all
 }
 
-// Lacks reports whether a topic whose newest schema is s has missed a schema that another topic has read from the same source: the
-// newest one of that topic, or an earlier one with aliases. s may be nil.
-func (s *Schema) Lacks(other *Schema) bool {
-	if s == nil {
-		return true
-	}
-	if !s.IsLike(other) {
-		return false
-	}
-	if other.ID != s.ID && other.Follows(s) {
-		return true
-	}
-	known := s.allRenames()
-	return slices.ContainsFunc(other.allRenames(), func(r Rename) bool {
-		return r.ID != s.ID && !slices.ContainsFunc(known, func(k Rename) bool { return k.ID == r.ID || k.Rules.Equal(r.Rules) })
+// RenamesBetween returns the renames of s and its earlier schemas that lie between two schemas by their ids. older may be nil.
+func (s *Schema) RenamesBetween(older, newer *Schema) []Rename {
+	return slices.DeleteFunc(slices.Clone(s.allRenames()), func(r Rename) bool {
+		return r.ID >= newer.ID || (older != nil && r.ID <= older.ID)
 	})
 }
 

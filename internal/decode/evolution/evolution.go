@@ -26,7 +26,7 @@ type Schema struct {
 	Fields  []string `json:"fields,omitempty"`
 	Dropped []string `json:"dropped,omitempty"`
 
-	// FormerNames are the aliases of the record.
+	// FormerNames are the aliases of the record, and its names in the schemas that this one has replaced.
 	FormerNames []string `json:"former_names,omitempty"`
 
 	// Replaced has the checksums of the rules of the schemas that were the newest before this one.
@@ -72,6 +72,14 @@ func (s *Schema) Follows(other *Schema) bool {
 	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
 
+// IsSame reports whether two schemas have the same id, fields and aliases, whichever fields they drop.
+func (s *Schema) IsSame(other *Schema) bool {
+	own, others := s.whole(), other.whole()
+	slices.Sort(own.Fields)
+	slices.Sort(others.Fields)
+	return s.ID == other.ID && slices.Equal(own.Fields, others.Fields) && own.Rules.onlyAliases().Equal(others.Rules.onlyAliases())
+}
+
 // whole returns the schema with all its fields and their aliases. It may lack its defaults.
 func (s *Schema) whole() *Schema {
 	whole := *s
@@ -79,16 +87,25 @@ func (s *Schema) whole() *Schema {
 	return &whole
 }
 
-// Replace notes that s has become the newest schema after another one, which may be nil.
-func (s *Schema) Replace(other *Schema) {
+// Replace notes that s has become the newest schema after another one, which may be nil. skipped are the renames of schemas between them.
+func (s *Schema) Replace(other *Schema, skipped ...Rename) {
+	s.Renames = skipped
 	if other == nil {
 		return
 	}
-	s.Renames = other.allRenames()
+	s.Renames = slices.Concat(other.allRenames(), skipped)
+	s.AddNamesOf(other)
 	s.Replaced = other.Replaced
 	if sum := other.Rules.checksum(); !other.Rules.Equal(s.Rules) && !slices.Contains(s.Replaced, sum) {
 		s.Replaced = append(slices.Clip(s.Replaced), sum)
 	}
+}
+
+// AddNamesOf makes the names of another version of the record former names of s.
+func (s *Schema) AddNamesOf(other *Schema) {
+	names := slices.Concat(s.FormerNames, other.FormerNames, []string{other.Name})
+	slices.Sort(names)
+	s.FormerNames = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == s.Name })
 }
 
 // Rules describe a record, a list or a map. They have only what changes anything.

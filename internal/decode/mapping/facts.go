@@ -20,7 +20,7 @@ const (
 	Reshaped Fact = "reshaped"
 	// SeveralRecords says that the values have had schemas of different records, so none of these can read all stored rows.
 	SeveralRecords Fact = "several_records"
-	// IncompleteRows says that stored rows may lack values which the options no longer leave out, so a missing field needs no default.
+	// IncompleteRows says that stored rows may lack values which the options no longer leave out, so a missing field must not get a default.
 	IncompleteRows Fact = "incomplete_rows"
 )
 

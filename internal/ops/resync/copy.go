@@ -34,27 +34,13 @@ func (c *Copy) Close() {
 
 // NewCopy reads a source again for a version of its topic, which it does not change. With takesAny, it reads an incomplete one, too.
 // The caller closes the result.
-func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, v manifest.Version, takesAny bool) (Copy, error) {
-	env.Stop, env.Doubted, env.Log = nil, nil, nil // the imports of the topic have told all that
-	env.IsAudit = true
-	r := &run{Options: Options{DryRun: true}, env: env, match: match, topic: t, hasCaughtUp: true}
-	c, err := r.copy(ctx, v, takesAny)
-	if err == errLacksSchema {
-		r.beginsWithSchema = true
-		return r.copy(ctx, v, takesAny)
-	}
-	return c, err
-}
-
-// copy is one try of NewCopy.
-func (r *run) copy(ctx context.Context, v manifest.Version, takesAny bool) (c Copy, err error) {
-	match := r.match
+func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, v manifest.Version, takesAny bool) (c Copy, err error) {
 	defer func() {
 		if err != nil {
 			c.Close()
 		}
 	}()
-	reader, err := readerlib.Open(ctx, r.topic, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(v)})
+	reader, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(v)})
 	if err != nil {
 		return c, err
 	}
@@ -63,6 +49,9 @@ func (r *run) copy(ctx context.Context, v manifest.Version, takesAny bool) (c Co
 	if err != nil {
 		return c, err
 	}
+	env.Stop, env.Doubted, env.Log = nil, nil, nil // the imports of the topic have told all that
+	env.IsAudit = true
+	r := &run{Options: Options{DryRun: true}, env: env, match: match, topic: t, hasCaughtUp: true}
 	s, err := r.newScratch(ctx, reader, &binding)
 	if err != nil {
 		return c, err

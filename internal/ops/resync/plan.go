@@ -222,7 +222,7 @@ func (p *plan) mayUnerase() bool { return p.base.ErasedIn > 0 && p.binding.Store
 // decide is ingest.ReconcileSettings.Decide.
 func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	keeps := p.Missing == Keep
-	r := &p.result
+	r, before := &p.result, p.result
 	r.Added, r.Changed, r.Unchanged, r.Deleted, r.Kept = d.Added, d.Changed, d.Unchanged, d.Deleted+d.Absent, 0
 	r.Rejected = p.scratch.rejected
 	r.Absent = d.Absent
@@ -233,7 +233,11 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	if err := p.refusal(d); err != nil {
 		return ingest.Decision{}, err
 	}
-	if p.Confirm != nil && !p.DryRun {
+	isConfirmed := p.evolved.Valid && p.evolved.V == p.base.Last && before.Absent == r.Absent
+	if isConfirmed { // the rows that the schemas have changed still count
+		r.Changed, r.Unchanged = max(r.Changed, before.Changed), min(r.Unchanged, before.Unchanged)
+	}
+	if p.Confirm != nil && !p.DryRun && !isConfirmed {
 		if err := p.Confirm(*r); err != nil {
 			return ingest.Decision{}, declined{err}
 		}
@@ -303,7 +307,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	case p.mayUnerase():
 		add("a resync may have brought erased rows back with other keys; erase them again")
 	case p.result.Kept > 0:
-		add("a resync has kept %d rows of which the source has no record", p.result.Kept)
+		add("%s", p.keptReason(d))
 	case p.risk(d) != "" && !(p.gaps.HasHoles && p.Missing == Delete):
 		add("a resync has taken the rows of the source although %s", p.risk(d))
 	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
@@ -328,6 +332,19 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		}
 	}
 	return settled, raised
+}
+
+// keptReason is that of the doubt after a resync that has kept rows. A topic has one doubt of a kind, so it names the other risks, too.
+func (p *plan) keptReason(d ingest.Differences) string {
+	reason := fmt.Sprintf("a resync has kept %s of which the source has no record", english.Plural(int(p.result.Kept), "row", ""))
+	isNew := func(name string) bool { return !slices.Contains(p.binding.Memory.Drop, name) }
+	if slices.ContainsFunc(p.match.Options.Format.Drop, isNew) {
+		reason += ", with the columns that are dropped now"
+	}
+	if risk := p.risk(d); risk != "" {
+		reason += "; it has taken the other rows from the source although " + risk
+	}
+	return reason
 }
 
 // isDisproved reports whether a doubt of the scratch topic does not hold for the topic: it is about the scratch log,

@@ -27,7 +27,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
-	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/store/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
@@ -130,7 +129,8 @@ type run struct {
 
 	hasCaughtUp bool // the ordinary import has succeeded
 
-	beginsWithSchema bool // the scratch topic gets the newest schema of the topic; see errLacksSchema
+	// evolved is the last position of the topic after it has followed newer schemas, and result has the counts from before; see schemas.go.
+	evolved segments.Null[segments.Position]
 
 	scratch *scratch // is kept for the next try, which reads only what is new
 }
@@ -217,11 +217,6 @@ func (r *run) reconcile(ctx context.Context) error {
 	}
 	r.scratch.sieve.setVersion(base) // a cycle may have read more of the source since the last try
 	wanted, err := r.scratch.fill(ctx)
-	if err == errLacksSchema {
-		r.close()
-		r.beginsWithSchema = true
-		return r.reconcile(ctx)
-	}
 	if err != nil {
 		r.close() // a changed input would not fit what it has
 		if errors.Is(err, source.ErrEmpty) {
@@ -241,19 +236,15 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hasChanged, err := r.evolve(ctx, &binding, memory)
-	if err != nil {
-		return err
-	}
-	if hasChanged {
-		return r.reconcile(ctx)
-	}
 	decide := func(d ingest.Differences) (ingest.Decision, error) {
 		decision, err := p.decide(d)
-		facts := factsOfKept(binding.Memory, memory, r.match.Options.Format.Value)
-		if err == nil && r.result.Kept > 0 && len(facts) > 0 {
-			decision.Takeover.From, err = r.scratch.addFacts(ctx, memory, facts)
+		if err != nil || r.DryRun || r.result.Kept == 0 {
+			return decision, err
 		}
+		if err := p.evolve(ctx, memory); err != nil {
+			return decision, err
+		}
+		decision.Takeover.From, err = p.withFactsOfKept(ctx, memory)
 		return decision, err
 	}
 	// No event replaces or deletes a row under an earlier primary key, so an erased key must not keep one there.
@@ -266,6 +257,9 @@ func (r *run) reconcile(ctx context.Context) error {
 		Decide: decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
+	if errors.Is(err, errEvolved) {
+		return r.reconcile(ctx)
+	}
 	return err
 }
 
@@ -301,12 +295,7 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 			return nil, fmt.Errorf("find the records of erased keys with the earlier options: %w", err)
 		}
 	}
-	replay := &source.SchemaReplay{Known: knownSchema(base, binding)}
-	var first *evolution.Schema
-	if r.beginsWithSchema {
-		first, replay.Known = replay.Known, nil
-	}
-	memory, err := binding.Memory.ForResync(binding.Stored.Options, binding.Changed, first)
+	memory, err := binding.Memory.ForResync(binding.Stored.Options, binding.Changed)
 	if err != nil {
 		return nil, err
 	}
@@ -314,7 +303,7 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 	if err != nil {
 		return nil, err
 	}
-	opened.env.Schemas = replay
+	opened.env.Schemas = source.NewSchemaReplay(knownSchema(base, binding))
 	return opened, nil
 }
 
@@ -330,7 +319,7 @@ func (r *run) findErased(ctx context.Context, s *sieve, binding *source.Rebindin
 	}
 	o.Format, o.ResetReading, o.Snapshot = earlier.In(o.Format), false, binding.Stored.Options["snapshot"] != nil
 	o.Rejects, o.MaxRejects = "none", math.MaxInt64
-	memory, err := binding.Memory.ForResync(nil, nil, nil)
+	memory, err := binding.Memory.ForResync(nil, nil)
 	if err != nil {
 		return err
 	}
@@ -392,7 +381,7 @@ func (s *scratch) holdsFor(m *manifest.Manifest) bool {
 	return m.ErasedIn == was.ErasedIn && m.Settings == was.Settings && !hasReadHeldBack
 }
 
-// fill imports what the scratch topic lacks, and returns its latest version. One of its errors is errLacksSchema.
+// fill imports what the scratch topic lacks, and returns its latest version.
 func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	added, err := s.match.Import(ctx, s.env, s.topic)
 	s.rejected += added.Rejected
@@ -402,9 +391,8 @@ func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 		return nil, source.OfComparison(err)
 	}
 	s.match.Options.ResetReading = false
-	wanted, err := s.topic.Latest(ctx)
-	if err != nil {
+	if err := s.followKnownSchema(ctx); err != nil {
 		return nil, err
 	}
-	return wanted, s.checkSchemas(ctx, wanted)
+	return s.topic.Latest(ctx)
 }

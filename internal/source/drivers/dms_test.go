@@ -255,7 +255,7 @@ func TestAnEmptyTopicThatRemembersColumnsReadsNarrowFiles(t *testing.T) {
 		f.cycle("1=a 2=b,n:x")
 		memory, err := reading.Of(t.Context(), f.latest())
 		f.ok(err)
-		remembered, err := memory.ForResync(nil, nil, nil)
+		remembered, err := memory.ForResync(nil, nil)
 		f.ok(err)
 		scratch := f.fresh()
 		topic, err := scratch.env.OpenTopic(t.Context(), "t", false)

@@ -1,6 +1,7 @@
 package cuts_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,30 +10,37 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
-// keptRows is the life of a Kafka topic whose Avro schema changes while retention removes its oldest records. Meanwhile its user adds a
-// field to drop or removes it, and runs resyncs that keep the rows without a record. Any job may be killed.
+// keptRows is the life of a Kafka topic whose Avro schema changes while retention and log compaction remove records. Meanwhile its user adds
+// a field to drop or removes it, and runs resyncs that keep the rows without a record. Any job may be killed, and its options reverted.
 //
-// Each record has its own key. A value is the place of its field, so the newest schema says in which column it belongs. Two more fields
-// never change: "secret" is the one to drop, and "pad" makes the rows so large that a job needs several commits.
+// Each record has its own key, except for those with the key "shared", which log compaction removes. A value is the place of its field, so
+// the newest schema says in which column it belongs. Two more fields never change: "secret" is the one to drop, and "pad" makes the rows so
+// large that a job needs several commits.
 type keptRows struct {
 	*world
 	versions [][]avroField
 	ids      []int // of the records
-	isNested bool  // the fields are in the record "in"
+	isShared []bool
+	isNested bool // the fields are in the record "in"
 	fold     string
 
-	source string // the options that name it
-	take   func(from, to int)
-	story  []string
+	cluster *kfake.Cluster
+	source  string // the options that name it
+	take    func(from, to int)
+	story   []string
 
-	sent, read            int // counts of records
+	removed, read, sent   int // counts of records
 	isDropped, wasDropped bool
+	hasSecret             map[int]bool // of the row of each record
 }
 
 const inventedSecret = "invented" // its default, which no row may get
@@ -50,7 +58,7 @@ func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
 }
 
 func drawKeptRows(w *world) *keptRows {
-	h := &keptRows{world: w, isNested: w.IntN(3) == 0, fold: pick(w.Rand, "last", "last", "first", "partial")}
+	h := &keptRows{world: w, isNested: w.IntN(3) == 0, fold: pick(w.Rand, "last", "last", "first", "partial"), hasSecret: make(map[int]bool)}
 	h.isDropped = w.IntN(2) == 0
 	h.wasDropped = h.isDropped
 	h.versions = [][]avroField{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
@@ -67,22 +75,46 @@ func drawKeptRows(w *world) *keptRows {
 		for place := range h.versions[id-1] {
 			values = append(values, fmt.Sprint(place))
 		}
-		h.ids, records = append(h.ids, id), append(records, record{fmt.Appendf(nil, "%02d", n), framed(id, values...)})
+		key, isShared := fmt.Sprint(n), n > 0 && w.IntN(3) == 0
+		if isShared {
+			key = "shared"
+		}
+		h.ids, h.isShared, records = append(h.ids, id), append(h.isShared, isShared), append(records, record{[]byte(key), framed(id, values...)})
 	}
 
 	var schemas []string
-	for _, own := range h.versions {
+	name, aliases := "Row", []string{}
+	for i, own := range h.versions {
+		if i > 0 && w.IntN(4) == 0 {
+			name, aliases = fmt.Sprint("Row", i), []string{name}
+		}
 		fields := append([]avroField{{Name: "pad", Type: "string"}, {Name: "secret", Type: "string", Default: inventedSecret}}, own...)
-		text, _ := json.Marshal(map[string]any{"type": "record", "name": "Row", "fields": fields})
+		text, _ := json.Marshal(map[string]any{"type": "record", "name": name, "aliases": aliases, "fields": fields})
 		if h.isNested {
 			text = []byte(rowOf(`{"name":"in","type":` + string(text) + `}`))
 		}
 		schemas = append(schemas, string(text))
 	}
 	h.story = slices.Clone(schemas)
-	h.source, h.take = inKafka(w.registry(schemas...), records)(w)
+	h.cluster, h.source, h.take = w.compactedKafka(records, schemas...)
 	h.configure("")
 	return h
+}
+
+// compactedKafka starts a topic of Kafka from which Cluster.Compact removes records. It returns the options that name it.
+func (w *world) compactedKafka(records []record, schemas ...string) (_ *kfake.Cluster, options string, take func(from, to int)) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1))
+	w.Cleanup(cluster.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ProducerLinger(0))
+	w.Must(err)
+	w.Cleanup(client.Close)
+	_, err = kadm.NewClient(client).CreateTopic(w.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact,delete")}, "k")
+	w.Must(err)
+	return cluster, fmt.Sprintf("from: 'kafka://%s/k'%s", cluster.ListenAddrs()[0], w.registry(schemas...)), func(from, to int) {
+		for _, r := range records[from:to] {
+			w.Must(client.ProduceSync(w.Context(), &kgo.Record{Topic: "k", Key: r.key, Value: r.value}).FirstErr())
+		}
+	}
 }
 
 func (h *keptRows) configure(options string) {
@@ -99,67 +131,99 @@ func (h *keptRows) configure(options string) {
 func (h *keptRows) send(count int) {
 	end := min(h.sent+count, len(h.ids))
 	h.take(h.sent, end)
-	h.story = append(h.story, fmt.Sprint("records from ", h.sent, " with the ids ", h.ids[h.sent:end]))
+	h.story = append(h.story, fmt.Sprint("records from ", h.sent, " with the ids ", h.ids[h.sent:end], ", shared: ", h.isShared[h.sent:end]))
 	h.sent = end
 }
 
 func (h *keptRows) step() {
-	h.send(1 + h.IntN(6))
 	if h.IntN(2) == 0 {
-		offset := pick(h.Rand, h.read, h.IntN(h.read+1))
-		h.removeRecordsBefore(offset)
-		h.story = append(h.story, fmt.Sprint("retention up to ", offset))
+		h.cluster.Compact()
+		h.story = append(h.story, "log compaction")
 	}
-	keep := pipeline.Env{Resync: "t", Missing: resync.Keep}
-	switch h.IntN(6) {
+	h.send(1 + h.IntN(6))
+	if h.IntN(3) == 0 {
+		h.removed = max(h.removed, pick(h.Rand, h.read, h.IntN(h.read+1)))
+		h.removeRecordsBefore(h.removed)
+		h.story = append(h.story, fmt.Sprint("retention up to ", h.removed))
+	}
+	switch h.IntN(7) {
 	case 0:
 		h.sync("cycle", pipeline.Env{})
 	case 1:
-		h.sync("resync", keep)
+		h.sync("resync", keepsRows)
 	case 2:
-		h.isDropped, h.wasDropped = !h.isDropped, true
-		h.configure(", reset-reading: true")
+		h.toggleDrop(", reset-reading: true")
 		h.sync("cycle", pipeline.Env{})
 		h.configure("")
+	case 3:
+		h.toggleDrop("")
+		h.kill("resync", keepsRows)
+		h.toggleDrop("")
+		h.sync("resync", keepsRows)
 	default: // since the ordinary import refuses the new option, the resync is the first to read the new schemas
-		h.isDropped, h.wasDropped = !h.isDropped, true
-		h.configure("")
-		h.sync("resync", keep)
+		h.toggleDrop("")
+		h.sync("resync", keepsRows)
 	}
+}
+
+func (h *keptRows) toggleDrop(options string) {
+	h.isDropped, h.wasDropped = !h.isDropped, true
+	h.configure(options)
+}
+
+func (h *keptRows) kill(job string, env pipeline.Env) {
+	at := h.Int64N(120)
+	h.killWith(env, at)
+	h.story = append(h.story, fmt.Sprint("a ", job, " is killed at request ", at))
 }
 
 // sync runs a job to its end, perhaps after some that are killed, and checks all rows.
 func (h *keptRows) sync(job string, env pipeline.Env) {
 	for range h.IntN(3) {
-		at := h.Int64N(120)
-		h.killWith(env, at)
-		h.story = append(h.story, fmt.Sprint("a ", job, " is killed at request ", at))
+		h.kill(job, env)
 	}
 	h.story = append(h.story, "a "+job)
 	err := h.SyncWith(env, "")[0].Err
-	h.read = h.sent
-	rows := h.outcome("").rows
-	if err != nil || len(rows) != h.read {
-		h.Fatalf("%s\n%d rows and the error %v", strings.Join(h.story, "\n"), len(rows), err)
+	if env.Resync != "" {
+		h.read = h.removed
 	}
-	for n, row := range rows {
-		if got, want := h.compare(n, row); !maps.Equal(got, want) {
-			h.Fatalf("%s\nrow %d is %v, want %v", strings.Join(h.story, "\n"), n, got, want)
+	for ; h.read < h.sent; h.read++ {
+		h.hasSecret[h.read] = !h.isDropped
+	}
+
+	o := h.outcome("")
+	story := strings.Join(h.story, "\n")
+	if err != nil {
+		h.Fatalf("%s\n%v", story, err)
+	}
+	if slices.ContainsFunc(o.reasons, func(reason string) bool { return strings.Contains(reason, "older rows keep") }) {
+		h.Fatalf("%s\nhas a needless doubt: %q", story, o.reasons)
+	}
+	rows := make(map[string]string)
+	for _, row := range o.rows {
+		key, value, _ := strings.Cut(row, "=")
+		rows[key] = value
+	}
+	for n := range h.read {
+		if h.isShared[n] {
+			continue
+		}
+		if got, want := h.compare(n, cmp.Or(rows[fmt.Sprint(n)], "{}")); !maps.Equal(got, want) {
+			h.Fatalf("%s\nrow %d is %v, want %v", story, n, got, want)
 		}
 	}
 }
 
 // compare returns the fields that the row of a record has, and those that it must have.
-func (h *keptRows) compare(n int, row string) (got, want map[string]string) {
-	_, value, _ := strings.Cut(row, "=")
-	if h.isNested {
-		value = strings.TrimSuffix(strings.TrimPrefix(value, `{"in":`), "}")
+func (h *keptRows) compare(n int, value string) (got, want map[string]string) {
+	if inner, isNested := strings.CutPrefix(value, `{"in":`); isNested {
+		value = strings.TrimSuffix(inner, "}")
 	}
 	h.Must(json.Unmarshal([]byte(value), &got))
 	delete(got, "pad")
 
 	want = make(map[string]string)
-	if _, hasSecret := got["secret"]; hasSecret || !h.wasDropped {
+	if h.hasSecret[n] {
 		want["secret"] = "true"
 	}
 	// The manual says which rows get no defaults: updates under fold=partial, and nested records that may lack dropped values.

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -158,27 +157,6 @@ func TestARowFromAnEnvelopeGetsNoDefaultOfTheEnvelope(t *testing.T) {
 	w.Text = strings.Replace(w.Text, "value: row", "reset-reading: true", 1)
 	w.Must(w.cycle())
 	w.Equal("the rows", w.outcome("").rows, `[a={"n":1} b={"op":"u","row":{"n":2}}]`)
-}
-
-func TestAResyncFollowsASchemaWhoseRecordsKafkaHasCompactedAway(t *testing.T) {
-	w := newWorld(t, "")
-	cluster := kfake.MustCluster(kfake.NumBrokers(1))
-	t.Cleanup(cluster.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
-	w.Must(err)
-	defer client.Close()
-	_, err = kadm.NewClient(client).CreateTopic(w.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "k")
-	w.Must(err)
-	for i, key := range []string{"a", "b", "b", "c"} {
-		w.Must(client.ProduceSync(w.Context(), &kgo.Record{Topic: "k", Key: []byte(key), Value: framed(min(i+1, 3), key)}).FirstErr())
-	}
-	w.reads(fmt.Sprintf("from: 'kafka://%s/k'%s", cluster.ListenAddrs()[0], w.registry(rowOf(`{"name":"name","type":"string"}`),
-		rowOf(`{"name":"title","type":"string","aliases":["name"]}`), rowOf(`{"name":"label","type":"string","aliases":["title"]}`))))
-	w.Must(w.cycle())
-	cluster.Compact()
-
-	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
-	w.Equal("the rows", w.outcome("").rows, `[a={"label":"a"} b={"label":"b"} c={"label":"c"}]`)
 }
 
 // removeRecordsBefore does to the source of Kafka what its retention would do.

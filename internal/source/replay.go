@@ -1,0 +1,105 @@
+package source
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// SchemaReplay lets a scratch topic and its real topic follow the Avro schemas that only the other one has read. The two may drop different
+// columns, so they exchange schemas without drops, and each removes its own columns afterwards.
+type SchemaReplay struct {
+	known *evolution.Schema // the newest one of the real topic, or nil
+	read  []typedSchema     // that have become the newest of the scratch topic, in order, until ApplyRead takes them
+}
+
+type typedSchema struct {
+	schema *evolution.Schema
+	types  declared.Type // of its records
+}
+
+// NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it.
+func NewSchemaReplay(known *evolution.Schema) *SchemaReplay {
+	if known == nil {
+		return new(SchemaReplay)
+	}
+	return &SchemaReplay{known: known.WithoutDrops()}
+}
+
+// HasKnown reports whether the scratch topic can use the schemas of the real one. r may be nil.
+func (r *SchemaReplay) HasKnown() bool { return r != nil && r.known != nil }
+
+// add takes a schema that becomes the newest of the scratch topic. r and types may be nil.
+func (r *SchemaReplay) add(s *evolution.Schema, types *declared.Type) {
+	if r != nil && types != nil {
+		r.read = append(r.read, typedSchema{s.WithoutDrops(), *types})
+	}
+}
+
+// ApplyKnown lets the scratch topic follow the newest schema of the real one, if that is later than its own.
+func (r *SchemaReplay) ApplyKnown(ctx context.Context, job *Job, scratch *manifest.Topic) error {
+	t, err := job.begin(ctx, scratch)
+	if err != nil {
+		return err
+	}
+	newest := t.Saved.Schema
+	if newest != nil && (newest.ID == r.known.ID || !r.known.IsLike(newest) || !r.known.Follows(newest)) {
+		return nil
+	}
+	return t.follow(ctx, *r.known, declared.Type{Kind: declared.Struct})
+}
+
+// Evolving describes a real topic for ApplyRead.
+type Evolving struct {
+	HasSameIDs        bool // a schema has the same id in both topics
+	HasIncompleteRows bool // mapping.IncompleteRows holds, although the topic has not stored it yet
+}
+
+// ApplyRead lets the real topic follow the later schemas that the scratch topic has read. Before the first one, the topic gets the doubt of
+// an unfinished resync. It returns how many schemas the topic has followed, and how many messages that has appended. If another writer
+// appends meanwhile, the error is a manifest.ErrConflict, and the next call goes on.
+func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.Topic, how Evolving) (steps int, messages int64, _ error) {
+	job.ResetReading = false // the options stay until the resync ends
+	for ; len(r.read) > 0; r.read = r.read[1:] {
+		t, err := job.begin(ctx, topic)
+		if err != nil {
+			return steps, messages, err
+		}
+		if !r.isNextAfter(t.Saved.Schema, how.HasSameIDs) {
+			continue
+		}
+		if how.HasIncompleteRows {
+			mapping.AddFact(t.Saved.Findings(), mapping.IncompleteRows)
+		}
+		err = t.beginResync(ctx)
+		if err == nil {
+			err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
+		}
+		messages += t.Result.Messages
+		if err != nil {
+			return steps, messages, err
+		}
+		steps++
+	}
+	return steps, messages, nil
+}
+
+// isNextAfter reports whether the first schema that was read is later than the newest one of the real topic, which may be nil. The ids do not
+// always give the order, so none is later until the scratch topic has passed that schema.
+func (r *SchemaReplay) isNextAfter(newest *evolution.Schema, hasSameIDs bool) bool {
+	if newest == nil || (hasSameIDs && slices.ContainsFunc(r.read, func(s typedSchema) bool { return s.schema.IsSame(newest) })) {
+		return false
+	}
+	next := r.read[0].schema
+	return next.IsLike(newest) && next.Follows(newest)
+}
+
+// beginResync stores the doubt that the last commit of a resync settles.
+func (t *Import) beginResync(ctx context.Context) error {
+	unfinished := manifest.Doubt{Kind: manifest.DoubtResync, Reason: "a resync has added only a part of its differences"}
+	return t.CommitState(ctx, manifest.Append{Doubts: []manifest.Doubt{unfinished}})
+}

@@ -1,0 +1,153 @@
+package cuts_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// These resyncs meet Avro schemas in ways that the generator of kept_test.go lacks.
+
+var keepsRows = pipeline.Env{Resync: "t", Missing: resync.Keep}
+
+func avroRecord(key string, id int, values ...any) record {
+	return record{[]byte(key), framed(id, values...)}
+}
+
+// rowOfTexts returns the schema of a record with strings. A field is NAME, NAME<ALIAS or NAME=DEFAULT.
+func rowOfTexts(fields string) string {
+	var all []string
+	for field := range strings.FieldsSeq(fields) {
+		more := ""
+		if name, alias, isRenamed := strings.Cut(field, "<"); isRenamed {
+			field, more = name, fmt.Sprintf(`,"aliases":[%q]`, alias)
+		} else if name, value, hasDefault := strings.Cut(field, "="); hasDefault {
+			field, more = name, fmt.Sprintf(`,"default":%q`, value)
+		}
+		all = append(all, fmt.Sprintf(`{"name":%q,"type":"string"%s}`, field, more))
+	}
+	return rowOf(strings.Join(all, ","))
+}
+
+func TestARowKeepsItsDefaultWhenTheSourceLosesALaterSchema(t *testing.T) {
+	for _, last := range []string{"label<title cur=USD", "label<title cur"} {
+		t.Run(last, func(t *testing.T) {
+			w := newWorld(t, "")
+			records := []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B", "x"), avroRecord("c", 3, "C", "x"), avroRecord("c", 4, "C", "x"), avroRecord("d", 4, "D", "x")}
+			cluster, from, take := w.compactedKafka(records, rowOfTexts("name"), rowOfTexts("name cur=EUR"), rowOfTexts("title<name cur=EUR"), rowOfTexts(last))
+			w.reads(from)
+			take(0, len(records))
+			w.Must(w.cycle())
+			cluster.Compact()
+			w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+			w.Equal("the first row", w.outcome("").rows[0], `a={"label":"A","cur":"EUR"}`)
+		})
+	}
+}
+
+func TestAFieldThatLeavesDropFollowsARenameThatTheSourceHasLost(t *testing.T) {
+	w := newWorld(t, "")
+	const drop = ", drop: [name, title, label]"
+	records := []record{avroRecord("a", 1, "1", "A"), avroRecord("b", 2, "2", "B"), avroRecord("b", 3, "2", "B"), avroRecord("c", 3, "3", "C")}
+	cluster, from, take := w.compactedKafka(records, rowOfTexts("n name"), rowOfTexts("n title<name"), rowOfTexts("n label<title"))
+	w.reads(from + drop)
+	take(0, len(records))
+	w.Must(w.cycle())
+	cluster.Compact()
+	w.reads(from)
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	o := w.outcome("label")
+	w.Equal("the rows", o.rows, "[a=A b=B c=C]")
+	w.Equal("whether a doubt names drop", strings.Contains(fmt.Sprint(o.reasons), "drop"), false)
+}
+
+func TestAKeptRowFollowsASchemaWithTheSameIDInAnotherSource(t *testing.T) {
+	for name, send := range map[string]func(*world, string, []record, ...string) func(int, int){"Kafka": (*world).sends, "Pulsar": (*world).sendsToPulsar} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "")
+			send(w, "", []record{avroRecord("a", 1, "A")}, rowOfTexts("name"))(0, 1)
+			w.Must(w.cycle())
+			send(w, "", []record{avroRecord("b", 1, "B")}, rowOfTexts("title<name"))(0, 1)
+			w.Must(w.SyncWith(keepsRows, "")[0].Err)
+			w.Equal("the rows", w.outcome("title").rows, "[a=A b=B]")
+		})
+	}
+}
+
+// dropsTwoRenames returns a topic with the row "a", whose record is gone. Its source has two more schemas, and its file drops the
+// field that these rename. revert undoes that option.
+func dropsTwoRenames(t *testing.T) (_ *world, revert func()) {
+	w := newWorld(t, "")
+	records := []record{avroRecord("a", 1, "1", "A"), avroRecord("b", 1, "2", "B"), avroRecord("c", 2, "3", "C"), avroRecord("d", 3, "4", "D")}
+	take := w.sends("", records, rowOfTexts("n name"), rowOfTexts("n title<name"), rowOfTexts("n label<title"))
+	take(0, 2)
+	w.Must(w.cycle())
+	take(2, 4)
+	w.removeRecordsBefore(1)
+	text := w.Text
+	w.Text = strings.Replace(text, "topic: t,", "topic: t, drop: [name, title, label],", 1)
+	return w, func() { w.Text = text }
+}
+
+func TestAResyncAsksOnceAndBeforeItFollowsASchema(t *testing.T) {
+	w, _ := dropsTwoRenames(t)
+	before, env := w.Latest("t").Last, keepsRows
+	var asked []resync.Result
+	env.Confirm = func(r resync.Result) error {
+		asked = append(asked, r)
+		if len(asked) == 1 {
+			return errors.New("no")
+		}
+		return nil
+	}
+	_, err := w.Try(w.Context(), env)
+	w.Must(err)
+	w.Equal("the last position after a no", w.Latest("t").Last, before)
+
+	result := w.SyncWith(env, "")[0]
+	w.Must(result.Err)
+	w.Equal("the questions", len(asked), 2)
+	w.Equal("the counts", []int64{result.Resync.Added, result.Resync.Changed, result.Resync.Kept}, []int64{asked[0].Added, asked[0].Changed, 1})
+	w.Equal("whether the doubt names the dropped columns", strings.Contains(fmt.Sprint(w.outcome("").reasons), "columns that are dropped now"), true)
+}
+
+func TestAKilledResyncLosesNoRenameIfItsDropIsReverted(t *testing.T) {
+	for at := int64(10); at < 70; at += 3 {
+		t.Run(fmt.Sprint(at), func(t *testing.T) {
+			w, revert := dropsTwoRenames(t)
+			w.killWith(keepsRows, at)
+			revert()
+			w.Must(w.SyncWith(keepsRows, "")[0].Err)
+			w.Equal("the rows", w.outcome("label").rows, "[a=A b=B c=C d=D]")
+		})
+	}
+}
+
+func TestAFieldOfAStoredSchemaCanBeDroppedWhileOnlyOlderRecordsFollow(t *testing.T) {
+	w := newWorld(t, "")
+	take := w.sends("", []record{avroRecord("a", 2, "A", "secret"), avroRecord("b", 1, "B")}, rowOfTexts("name"), rowOfTexts("name ssn=none"))
+	take(0, 1)
+	w.Must(w.cycle())
+	take(1, 2)
+	w.Text = strings.Replace(w.Text, "topic: t,", "topic: t, drop: ssn, reset-reading: true,", 1)
+	w.Must(w.cycle())
+	w.Equal("the new row", w.outcome("").rows[1], `b={"name":"B"}`)
+}
+
+func TestANewSchemaTakesNoPositionThatTheSourceAssigns(t *testing.T) {
+	w := newWorld(t, "")
+	options := "from: 's3://in/data/'" + w.registry(rowOfTexts("name"), rowOfTexts("title<name"))
+	w.reads(options)
+	for id, key := range []string{"a", "b"} {
+		value := fmt.Sprintf(`\u0000\u0000\u0000\u0000\u000%d\u0002%s`, id+1, key)
+		w.put(fmt.Sprintf("data/%d.ndjson", id), fmt.Appendf(nil, `{"id":"%d:0","key":%q,"value":"%s"}`+"\n", id+1, key, value))
+		w.Must(w.cycle())
+	}
+	o := w.outcome("")
+	w.Equal("the log and the doubts", []any{o.log, o.doubts}, []any{`[a={"name":"a"} b={"title":"b"}]`, []manifest.DoubtKind{manifest.DoubtInput}})
+}
