@@ -1,14 +1,10 @@
 package source
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
-	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 )
 
 // Nothing is stored until each column to drop was found, since its name may be misspelled. A new Avro schema forces an early
@@ -24,25 +20,6 @@ func (foundDropped) Error() string {
 
 // BeginsAgain reports whether the error of an import only ends a search, so that the import is repeated at once.
 func BeginsAgain(err error) bool { return errors.As(err, new(foundDropped)) }
-
-// findDroppedInTypes counts the columns to drop as found that an Avro schema of the topic has had. The next records may be of another one.
-func (t *Import) findDroppedInTypes(ctx context.Context, s format.Settings) error {
-	if s.Findings.HasDropped(s.Drop) {
-		return nil
-	}
-	version := cmp.Or(t.Env.ResyncOf, t.Latest)
-	memory, err := reading.Of(ctx, version)
-	if err != nil || memory.Schema == nil {
-		return err
-	}
-	types, err := version.DeclaredTypes(ctx)
-	if err != nil {
-		return err
-	}
-	value, _ := mapping.ParsePath(cmp.Or(s.Value, ".")) // the settings were validated
-	mapping.NewDropper(s.Drop, value, s.Findings).Type(types)
-	return nil
-}
 
 // beginSearch makes the import a search if it could not commit now, and reports whether it is one. A pipe cannot be read twice, so only
 // the import of a broker searches.

@@ -32,7 +32,7 @@ func (g *schemaGuard) skippedBefore(own *evolution.Schema) []evolution.Rename {
 // changesRows reports whether a schema that follows the newest one may read some rows of a version otherwise.
 func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) bool {
 	newest, rules := g.into.Saved.Schema, own.Rules.Effective()
-	if newest != nil && own.ID != 0 && own.IsSame(newest) {
+	if newest != nil && own.ID != 0 && own.ID == newest.ID && own.HasSameNames(newest) {
 		return false // only the columns to drop differ, and a killed job may have begun with the next schema
 	}
 	hasNewRules := rules != nil && (newest == nil || !rules.Equal(newest.Rules.Effective()))
@@ -87,10 +87,10 @@ func (g *schemaGuard) changeRows(ctx context.Context, m *manifest.Manifest, own 
 }
 
 // follow changes the rows of the topic for a newer schema of which the import has no record, and stores it as the newest, together with
-// the pending doubts. If another writer appends meanwhile, the error is a manifest.ErrConflict.
+// the types of its records and the pending doubts. If another writer appends meanwhile, the error is a manifest.ErrConflict.
 func (t *Import) follow(ctx context.Context, own evolution.Schema, types declared.Type) (err error) {
 	newest, last := t.Saved.Schema, t.Latest.Last
-	g := newSchemaGuard(t, ingest.Settings{Writer: t.Env.Writer, MaxMemory: t.Env.MaxMemory, Format: format.Settings{Drop: t.Format.Drop}})
+	g := newSchemaGuard(t, ingest.Settings{Writer: t.Env.Writer, MaxMemory: t.Env.MaxMemory, Format: format.Settings{Drop: t.Saved.Drop}})
 	if newest != nil && own.Rules != nil {
 		g.doubtStrandedName(evolution.Chain{own.Rules}, newest)
 	}
@@ -109,6 +109,6 @@ func (t *Import) follow(ctx context.Context, own evolution.Schema, types declare
 			return manifest.Append{}, err
 		}
 		stored, err := memory.With(&own)
-		return manifest.Append{Reading: stored}, err
+		return manifest.Append{Reading: stored, Types: types}, err
 	})
 }

@@ -46,11 +46,18 @@ func (r *SchemaReplay) ApplyKnown(ctx context.Context, job *Job, scratch *manife
 	if err != nil {
 		return err
 	}
-	newest := t.Saved.Schema
-	if newest != nil && (newest.ID == r.known.ID || !r.known.IsLike(newest) || !r.known.Follows(newest)) {
+	switch newest := t.Saved.Schema; {
+	case newest == nil && !t.Latest.Last.IsNone(): // its rows are not Avro
+		return nil
+	case newest != nil && (newest.ID == r.known.ID || !r.known.IsLike(newest) || !r.known.Follows(newest)):
 		return nil
 	}
-	return t.follow(ctx, *r.known, declared.Type{Kind: declared.Struct})
+	types, err := job.Env.ResyncOf.DeclaredTypes(ctx)
+	if err != nil {
+		return err
+	}
+	types.Fields = slices.DeleteFunc(slices.Clone(types.Fields), func(f declared.Field) bool { return !slices.Contains(r.known.Fields, f.Name) })
+	return t.follow(ctx, *r.known, mapping.NewDropper(job.Format.Drop, nil, new(mapping.Findings)).Type(types))
 }
 
 // Evolving describes a real topic for ApplyRead.
@@ -59,9 +66,9 @@ type Evolving struct {
 	HasIncompleteRows bool // mapping.IncompleteRows holds, although the topic has not stored it yet
 }
 
-// ApplyRead lets the real topic follow the later schemas that the scratch topic has read. Before the first one, the topic gets the doubt of
-// an unfinished resync. It returns how many schemas the topic has followed, and how many messages that has appended. If another writer
-// appends meanwhile, the error is a manifest.ErrConflict, and the next call goes on.
+// ApplyRead lets the real topic follow the later schemas that the scratch topic has read, with the columns to drop that it remembers. It
+// returns how many schemas the topic has followed, and how many messages that has appended. If another writer appends meanwhile, the
+// error is a manifest.ErrConflict, and the next call goes on.
 func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.Topic, how Evolving) (steps int, messages int64, _ error) {
 	job.ResetReading = false // the options stay until the resync ends
 	for ; len(r.read) > 0; r.read = r.read[1:] {
@@ -75,10 +82,7 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 		if how.HasIncompleteRows {
 			mapping.AddFact(t.Saved.Findings(), mapping.IncompleteRows)
 		}
-		err = t.beginResync(ctx)
-		if err == nil {
-			err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
-		}
+		err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
 		messages += t.Result.Messages
 		if err != nil {
 			return steps, messages, err
@@ -88,18 +92,21 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 	return steps, messages, nil
 }
 
-// isNextAfter reports whether the first schema that was read is later than the newest one of the real topic, which may be nil. The ids do not
-// always give the order, so none is later until the scratch topic has passed that schema.
+// isNextAfter reports whether the first schema that was read is later than the newest one of the real topic, which may be nil. It is not
+// while the scratch topic has yet to pass that schema. Without common ids, a later schema must also have all fields of the newest one.
 func (r *SchemaReplay) isNextAfter(newest *evolution.Schema, hasSameIDs bool) bool {
-	if newest == nil || (hasSameIDs && slices.ContainsFunc(r.read, func(s typedSchema) bool { return s.schema.IsSame(newest) })) {
+	next := r.read[0].schema
+	if newest == nil || !next.IsLike(newest) {
 		return false
 	}
-	next := r.read[0].schema
-	return next.IsLike(newest) && next.Follows(newest)
-}
-
-// beginResync stores the doubt that the last commit of a resync settles.
-func (t *Import) beginResync(ctx context.Context) error {
-	unfinished := manifest.Doubt{Kind: manifest.DoubtResync, Reason: "a resync has added only a part of its differences"}
-	return t.CommitState(ctx, manifest.Append{Doubts: []manifest.Doubt{unfinished}})
+	isNewest := func(s typedSchema) bool {
+		return (!hasSameIDs || s.schema.ID == newest.ID) && s.schema.HasSameNames(newest)
+	}
+	switch {
+	case slices.ContainsFunc(r.read, isNewest):
+		return false
+	case hasSameIDs:
+		return next.Follows(newest)
+	}
+	return next.HasFieldsOf(newest)
 }

@@ -108,9 +108,8 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	}
 	if t.mayHaveAvro(s.Format) {
 		s.Guards = append(s.Guards, newSchemaGuard(t, s))
-		err = t.findDroppedInTypes(ctx, s.Format)
 	}
-	return s, err
+	return s, nil
 }
 
 // FormatFor returns the given settings of a format, read in one of the ways that the topic may remember.

@@ -136,6 +136,9 @@ func (m Memory) With(schema *evolution.Schema, facts ...mapping.Fact) (manifest.
 	return m.stored()
 }
 
+// HasEnvelope reports whether the rows of some input are a part of each record.
+func (m Memory) HasEnvelope() bool { return m.find(Way.hasEnvelope) != nil }
+
 // LeavesOut reports whether the remembered options leave out values that the given drop and value would store.
 func (m Memory) LeavesOut(drop []string, value string) bool {
 	hasOtherEnvelope := func(w Way) bool { return w.hasEnvelope() && !isSamePath(w.Value, value) }

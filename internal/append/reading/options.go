@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/value/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -115,7 +116,13 @@ func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, 
 	if slices.ContainsFunc(changed, MakesKeys) {
 		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit, EarlierColumns: m.EarlierColumns}
 	}
-	m.Facts, m.Schema = tablesBeforeResync(m.Facts), nil // the others hold only behind the records that have shown them
+	facts := tablesBeforeResync(m.Facts) // the others hold only behind the records that have shown them
+	for _, style := range []mapping.Fact{mapping.CurrentSchemas, mapping.Reshaped} {
+		if m.Facts[style] { // if the source is empty, no record shows it again, and the topic would seem to be of an older release
+			facts[style] = true
+		}
+	}
+	m.Facts, m.Schema = facts, nil
 	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}

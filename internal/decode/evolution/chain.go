@@ -1,6 +1,7 @@
 package evolution
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -26,24 +27,35 @@ func (s *Schema) allRenames() []Rename {
 }
 
 // WithoutDrops returns the schema with aliases that also rename the dropped fields, for rows that were read with other columns to drop.
+// It is not for the schema of an envelope, whose fields all count as dropped.
 func (s *Schema) WithoutDrops() *Schema {
 	all := *s
-	all.Rules, all.Renames = s.Rules.withoutDrops(), slices.Clone(s.Renames)
+	all.Rules, all.Renames = s.Rules.withoutDrops(s.AllAliases), slices.Clone(s.Renames)
 	for i := range all.Renames {
-		all.Renames[i].Rules = all.Renames[i].Rules.withoutDrops()
+		all.Renames[i].Rules = all.Renames[i].Rules.withoutDrops(nil)
 	}
 	return &all
 }
 
-// withoutDrops returns the rules with no field marked as dropped. r may be nil.
-func (r *Rules) withoutDrops() *Rules {
+// withoutDrops returns the rules with no field marked as dropped, and with the fields that only the unrestricted aliases have. Both may be nil.
+func (r *Rules) withoutDrops(aliases *Rules) *Rules {
 	if r == nil {
-		return nil
+		return aliases
 	}
-	all := r.withEach(r.Each.withoutDrops())
+	aliases = cmp.Or(aliases, new(Rules))
+	all := r.withEach(r.Each.withoutDrops(aliases.Each))
 	for _, f := range r.Fields {
-		f.IsDropped, f.Inner = false, f.Inner.withoutDrops()
+		var inner *Rules
+		if at := aliases.placeOf(f.Name); at >= 0 {
+			inner = aliases.Fields[at].Inner
+		}
+		f.IsDropped, f.Inner = false, f.Inner.withoutDrops(inner)
 		all.Fields = append(all.Fields, f)
+	}
+	for _, f := range aliases.Fields {
+		if r.placeOf(f.Name) < 0 {
+			all.Fields = append(all.Fields, f)
+		}
 	}
 	return all
 }

@@ -72,12 +72,15 @@ func (s *Schema) Follows(other *Schema) bool {
 	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
 
-// IsSame reports whether two schemas have the same id, fields and aliases, whichever fields they drop.
-func (s *Schema) IsSame(other *Schema) bool {
+// HasFieldsOf reports whether s has each top-level field of another schema, under its name or an alias, whichever fields they drop.
+func (s *Schema) HasFieldsOf(other *Schema) bool { return s.whole().mayRenameAll(other.whole()) }
+
+// HasSameNames reports whether two schemas have the same top-level fields and the same aliases, whichever fields they drop.
+func (s *Schema) HasSameNames(other *Schema) bool {
 	own, others := s.whole(), other.whole()
 	slices.Sort(own.Fields)
 	slices.Sort(others.Fields)
-	return s.ID == other.ID && slices.Equal(own.Fields, others.Fields) && own.Rules.onlyAliases().Equal(others.Rules.onlyAliases())
+	return slices.Equal(own.Fields, others.Fields) && own.Rules.onlyAliases().Equal(others.Rules.onlyAliases())
 }
 
 // whole returns the schema with all its fields and their aliases. It may lack its defaults.

@@ -127,7 +127,8 @@ func (d *Dropper) Append(dst, row []byte) ([]byte, error) {
 	return d.appendObject(dst, object, d.steps), nil
 }
 
-// AfterChange returns a changed row without the columns, unless the row had one of them before the change.
+// AfterChange returns a changed row without the columns, so that the change brings none back. A row that had one of them before was
+// stored under earlier options, and keeps them all.
 func (d *Dropper) AfterChange(before, after []byte) []byte {
 	if len(d.steps) == 0 || bytes.Equal(before, after) {
 		return after

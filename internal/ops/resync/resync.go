@@ -129,7 +129,7 @@ type run struct {
 
 	hasCaughtUp bool // the ordinary import has succeeded
 
-	// evolved is the last position of the topic after it has followed newer schemas, and result has the counts from before; see schemas.go.
+	// evolved is the last position of the topic after it has followed newer schemas; see schemas.go.
 	evolved segments.Null[segments.Position]
 
 	scratch *scratch // is kept for the next try, which reads only what is new
@@ -244,7 +244,7 @@ func (r *run) reconcile(ctx context.Context) error {
 		if err := p.evolve(ctx, memory); err != nil {
 			return decision, err
 		}
-		decision.Takeover.From, err = p.withFactsOfKept(ctx, memory)
+		decision.Takeover.From, err = p.withKeptRows(ctx, memory)
 		return decision, err
 	}
 	// No event replaces or deletes a row under an earlier primary key, so an erased key must not keep one there.

@@ -31,7 +31,7 @@ func knownSchema(base *manifest.Manifest, binding *source.Rebinding) *evolution.
 	if newest == nil || newest.ID == 0 || binding.HasMoved() || slices.ContainsFunc(binding.Changed, decodes) {
 		return nil
 	}
-	if base.IsEventTable() || binding.Memory.Facts[mapping.SeveralRecords] { // their stored rows follow no schema
+	if base.IsEventTable() || binding.Memory.HasEnvelope() || binding.Memory.Facts[mapping.SeveralRecords] { // their stored rows follow no schema
 		return nil
 	}
 	return newest
@@ -57,7 +57,8 @@ func (s *scratch) followKnownSchema(ctx context.Context) error {
 // evolve lets the topic follow the schemas that only the scratch topic has read, and returns errEvolved if there were any. wanted is the
 // memory of the scratch topic.
 func (p *plan) evolve(ctx context.Context, wanted reading.Memory) error {
-	if slices.Contains(p.binding.Changed, "value") || wanted.Facts[mapping.SeveralRecords] || p.scratch.sieve.hasPositions {
+	hasEnvelope := p.binding.Memory.HasEnvelope() || wanted.HasEnvelope()
+	if hasEnvelope || wanted.Facts[mapping.SeveralRecords] || p.scratch.sieve.hasPositions {
 		return nil
 	}
 	how := source.Evolving{
@@ -77,9 +78,9 @@ func (p *plan) evolve(ctx context.Context, wanted reading.Memory) error {
 	return errEvolved
 }
 
-// withFactsOfKept returns the version of the scratch topic that the topic takes over. It has the facts that hold for the kept rows, too.
-// wanted is its memory.
-func (p *plan) withFactsOfKept(ctx context.Context, wanted reading.Memory) (*manifest.Manifest, error) {
+// withKeptRows returns the version of the scratch topic that the topic takes over. It has the facts and the declared columns of the kept
+// rows, too. wanted is its memory.
+func (p *plan) withKeptRows(ctx context.Context, wanted reading.Memory) (*manifest.Manifest, error) {
 	var facts []mapping.Fact
 	before := p.binding.Memory
 	if before.Facts[mapping.IncompleteRows] || before.LeavesOut(wanted.Drop, p.match.Options.Format.Value) {
@@ -89,12 +90,18 @@ func (p *plan) withFactsOfKept(ctx context.Context, wanted reading.Memory) (*man
 	if before.Facts[mapping.SeveralRecords] || hasOtherRecord {
 		facts = append(facts, mapping.SeveralRecords)
 	}
-	if len(facts) == 0 {
+	if len(facts) == 0 && before.Schema == nil {
 		return p.wanted, nil
 	}
-	next, err := wanted.With(wanted.Schema, facts...)
-	if err != nil {
+	edit := manifest.Append{After: p.wanted.Last}
+	var err error
+	if edit.Reading, err = wanted.With(wanted.Schema, facts...); err != nil {
 		return nil, err
 	}
-	return p.scratch.topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: p.wanted.Last, Reading: next}})
+	if before.Schema != nil { // after a rename, the types of the scratch topic replace those of the topic
+		if edit.Types, err = p.base.DeclaredTypes(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return p.scratch.topic.Commit(ctx, manifest.Change{Edit: edit})
 }

@@ -140,7 +140,7 @@ func (h *keptRows) step() {
 		h.cluster.Compact()
 		h.story = append(h.story, "log compaction")
 	}
-	h.send(1 + h.IntN(6))
+	h.send(pick(h.Rand, 0, 1+h.IntN(6), 1+h.IntN(6)))
 	if h.IntN(3) == 0 {
 		h.removed = max(h.removed, pick(h.Rand, h.read, h.IntN(h.read+1)))
 		h.removeRecordsBefore(h.removed)
@@ -204,14 +204,34 @@ func (h *keptRows) sync(job string, env pipeline.Env) {
 		key, value, _ := strings.Cut(row, "=")
 		rows[key] = value
 	}
+	columns := h.columns()
 	for n := range h.read {
 		if h.isShared[n] {
 			continue
 		}
-		if got, want := h.compare(n, cmp.Or(rows[fmt.Sprint(n)], "{}")); !maps.Equal(got, want) {
+		got, want := h.compare(n, cmp.Or(rows[fmt.Sprint(n)], "{}"))
+		if !maps.Equal(got, want) {
 			h.Fatalf("%s\nrow %d is %v, want %v", story, n, got, want)
 		}
+		for name := range got {
+			if !slices.Contains(columns, name) {
+				h.Fatalf("%s\nrow %d is %v, but the table has only the columns %v", story, n, got, columns)
+			}
+		}
 	}
+}
+
+// columns returns the names of the fields whose types the topic declares.
+func (h *keptRows) columns() (names []string) {
+	types, err := h.Latest("t").DeclaredTypes(h.Context())
+	h.Must(err)
+	if h.isNested {
+		types = types.Fields[0].Type
+	}
+	for _, f := range types.Fields {
+		names = append(names, f.Name)
+	}
+	return names
 }
 
 // compare returns the fields that the row of a record has, and those that it must have.

@@ -80,8 +80,8 @@ func TestAKeptRowFollowsASchemaWithTheSameIDInAnotherSource(t *testing.T) {
 }
 
 // dropsTwoRenames returns a topic with the row "a", whose record is gone. Its source has two more schemas, and its file drops the
-// field that these rename. revert undoes that option.
-func dropsTwoRenames(t *testing.T) (_ *world, revert func()) {
+// field that these rename under some of its names. revert undoes that option.
+func dropsTwoRenames(t *testing.T, names string) (_ *world, revert func()) {
 	w := newWorld(t, "")
 	records := []record{avroRecord("a", 1, "1", "A"), avroRecord("b", 1, "2", "B"), avroRecord("c", 2, "3", "C"), avroRecord("d", 3, "4", "D")}
 	take := w.sends("", records, rowOfTexts("n name"), rowOfTexts("n title<name"), rowOfTexts("n label<title"))
@@ -90,12 +90,12 @@ func dropsTwoRenames(t *testing.T) (_ *world, revert func()) {
 	take(2, 4)
 	w.removeRecordsBefore(1)
 	text := w.Text
-	w.Text = strings.Replace(text, "topic: t,", "topic: t, drop: [name, title, label],", 1)
+	w.Text = strings.Replace(text, "topic: t,", "topic: t, drop: ["+names+"],", 1)
 	return w, func() { w.Text = text }
 }
 
 func TestAResyncAsksOnceAndBeforeItFollowsASchema(t *testing.T) {
-	w, _ := dropsTwoRenames(t)
+	w, _ := dropsTwoRenames(t, "name, title, label")
 	before, env := w.Latest("t").Last, keepsRows
 	var asked []resync.Result
 	env.Confirm = func(r resync.Result) error {
@@ -112,6 +112,7 @@ func TestAResyncAsksOnceAndBeforeItFollowsASchema(t *testing.T) {
 	result := w.SyncWith(env, "")[0]
 	w.Must(result.Err)
 	w.Equal("the questions", len(asked), 2)
+	w.Equal("the gaps in the log", w.Latest("t").LatentGaps, "map[]")
 	w.Equal("the counts", []int64{result.Resync.Added, result.Resync.Changed, result.Resync.Kept}, []int64{asked[0].Added, asked[0].Changed, 1})
 	w.Equal("whether the doubt names the dropped columns", strings.Contains(fmt.Sprint(w.outcome("").reasons), "columns that are dropped now"), true)
 }
@@ -119,7 +120,7 @@ func TestAResyncAsksOnceAndBeforeItFollowsASchema(t *testing.T) {
 func TestAKilledResyncLosesNoRenameIfItsDropIsReverted(t *testing.T) {
 	for at := int64(10); at < 70; at += 3 {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
-			w, revert := dropsTwoRenames(t)
+			w, revert := dropsTwoRenames(t, []string{"name, title, label", "label"}[at%2])
 			w.killWith(keepsRows, at)
 			revert()
 			w.Must(w.SyncWith(keepsRows, "")[0].Err)
@@ -128,15 +129,51 @@ func TestAKilledResyncLosesNoRenameIfItsDropIsReverted(t *testing.T) {
 	}
 }
 
-func TestAFieldOfAStoredSchemaCanBeDroppedWhileOnlyOlderRecordsFollow(t *testing.T) {
+func TestAResyncLeavesRowsAloneThatFollowNoSchemaOfAvro(t *testing.T) {
+	envelope := func(fields string) string {
+		return strings.TrimSuffix(rowOfTexts(fields), "]}") + `,{"name":"row","type":` + strings.Replace(rowOfTexts("id"), `"R"`, `"In"`, 1) + `}]}`
+	}
+	envelopes := []string{envelope("id"), envelope("event<id"), envelope("event<id more")}
+	plain := func(key string) record { return record{[]byte(key), append(framed(2), `{"name":"A"}`...)} }
+	for name, c := range map[string]struct {
+		options string
+		records []record
+		schemas []string
+	}{
+		"the newest envelope is lost": {
+			", value: row", []record{avroRecord("a", 1, "e", "1"), avroRecord("b", 2, "e", "2"), avroRecord("b", 1, "e", "2"), avroRecord("c", 1, "e", "3")}, envelopes,
+		},
+		"an earlier envelope is lost": {
+			", value: row", []record{avroRecord("a", 1, "e", "1"), avroRecord("b", 2, "e", "2"), avroRecord("b", 3, "e", "x", "2"), avroRecord("c", 3, "e", "x", "3")}, envelopes,
+		},
+		"the producer uses JSON Schema now": {
+			"", []record{avroRecord("a", 1, "A", "USD"), plain("a"), plain("b")},
+			[]string{rowOfTexts("title<name cur=EUR"), `{"type":"object","properties":{"name":{"type":"string"}}}`},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "")
+			cluster, from, take := w.compactedKafka(c.records, c.schemas...)
+			w.reads(from + c.options)
+			take(0, len(c.records))
+			w.Must(w.cycle())
+			before := w.outcome("").rows
+			cluster.Compact()
+			w.Must(w.SyncWith(keepsRows, "")[0].Err)
+			w.Equal("the rows", w.outcome("").rows, before)
+		})
+	}
+}
+
+func TestAKeptRowFollowsNoOldSchemaThatAMirrorHasUnderAHigherID(t *testing.T) {
 	w := newWorld(t, "")
-	take := w.sends("", []record{avroRecord("a", 2, "A", "secret"), avroRecord("b", 1, "B")}, rowOfTexts("name"), rowOfTexts("name ssn=none"))
-	take(0, 1)
+	schemas := []string{rowOfTexts("n cur=EUR"), rowOfTexts("n money<cur"), rowOfTexts("n money x=0")}
+	w.sends("", []record{avroRecord("a", 1, "1", "USD"), avroRecord("b", 1, "2", "USD"), avroRecord("c", 2, "3", "USD"), avroRecord("d", 3, "4", "USD", "1")}, schemas...)(0, 4)
 	w.Must(w.cycle())
-	take(1, 2)
-	w.Text = strings.Replace(w.Text, "topic: t,", "topic: t, drop: ssn, reset-reading: true,", 1)
-	w.Must(w.cycle())
-	w.Equal("the new row", w.outcome("").rows[1], `b={"name":"B"}`)
+	before := w.outcome("").rows
+	w.sends("", []record{avroRecord("b", 4, "2", "USD"), avroRecord("c", 5, "3", "USD"), avroRecord("d", 6, "4", "USD", "1")}, append(schemas, schemas...)...)(0, 3)
+	w.Must(w.SyncWith(keepsRows, "")[0].Err)
+	w.Equal("the rows", w.outcome("").rows, before)
 }
 
 func TestANewSchemaTakesNoPositionThatTheSourceAssigns(t *testing.T) {
