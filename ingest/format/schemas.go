@@ -132,6 +132,7 @@ func (f *schemas) noteMeaning(rec *Record) {
 			meaning.ID = f.id
 		}
 		if meaning != nil {
+			meaning.SetDigest(*rec.Types)
 			f.noteFormerMarkers(meaning.Rules, rec.Types)
 		}
 		f.meanings[rec.Types] = meaning

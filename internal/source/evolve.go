@@ -32,7 +32,7 @@ func (g *schemaGuard) skippedBefore(own *evolution.Schema) []evolution.Rename {
 // changesRows reports whether a schema that follows the newest one may read some rows of a version otherwise.
 func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) bool {
 	newest, rules := g.into.Saved.Schema, own.Rules.Effective()
-	if newest != nil && own.ID != 0 && own.ID == newest.ID && own.HasSameNames(newest) {
+	if newest != nil && own.ID == newest.ID && own.Digest == newest.Digest {
 		return false // only the columns to drop differ, and a killed job may have begun with the next schema
 	}
 	hasNewRules := rules != nil && (newest == nil || !rules.Equal(newest.Rules.Effective()))

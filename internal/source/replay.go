@@ -15,6 +15,7 @@ import (
 type SchemaReplay struct {
 	known *evolution.Schema // the newest one of the real topic, or nil
 	read  []typedSchema     // that have become the newest of the scratch topic, in order, until ApplyRead takes them
+	last  uint32            // the digest of the schema that it has taken last
 }
 
 type typedSchema struct {
@@ -71,7 +72,7 @@ type Evolving struct {
 // error is a manifest.ErrConflict, and the next call goes on.
 func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.Topic, how Evolving) (steps int, messages int64, _ error) {
 	job.ResetReading = false // the options stay until the resync ends
-	for ; len(r.read) > 0; r.read = r.read[1:] {
+	for ; len(r.read) > 0; r.last, r.read = r.read[0].schema.Digest, r.read[1:] {
 		t, err := job.begin(ctx, topic)
 		if err != nil {
 			return steps, messages, err
@@ -93,20 +94,15 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 }
 
 // isNextAfter reports whether the first schema that was read is later than the newest one of the real topic, which may be nil. It is not
-// while the scratch topic has yet to pass that schema. Without common ids, a later schema must also have all fields of the newest one.
+// while the scratch topic has yet to pass that schema. Without common ids, it must come right after that schema, or have all its fields.
 func (r *SchemaReplay) isNextAfter(newest *evolution.Schema, hasSameIDs bool) bool {
 	next := r.read[0].schema
-	if newest == nil || !next.IsLike(newest) {
-		return false
-	}
-	isNewest := func(s typedSchema) bool {
-		return (!hasSameIDs || s.schema.ID == newest.ID) && s.schema.HasSameNames(newest)
-	}
+	isNewest := func(s typedSchema) bool { return (!hasSameIDs || s.schema.ID == newest.ID) && s.schema.Digest == newest.Digest }
 	switch {
-	case slices.ContainsFunc(r.read, isNewest):
+	case newest == nil || !next.IsLike(newest) || slices.ContainsFunc(r.read, isNewest):
 		return false
 	case hasSameIDs:
 		return next.Follows(newest)
 	}
-	return next.HasFieldsOf(newest)
+	return r.last == newest.Digest || next.HasFieldsOf(newest)
 }

@@ -22,6 +22,9 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry or its Pulsar topic, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
+	// Digest covers the name, the types and the rules. It is the same in any registry, and whichever fields are dropped.
+	Digest uint32 `json:"digest,omitzero"`
+
 	// Fields are the names of those that the topic stores, and Dropped those of the others; see Restrict.
 	Fields  []string `json:"fields,omitempty"`
 	Dropped []string `json:"dropped,omitempty"`
@@ -75,12 +78,10 @@ func (s *Schema) Follows(other *Schema) bool {
 // HasFieldsOf reports whether s has each top-level field of another schema, under its name or an alias, whichever fields they drop.
 func (s *Schema) HasFieldsOf(other *Schema) bool { return s.whole().mayRenameAll(other.whole()) }
 
-// HasSameNames reports whether two schemas have the same top-level fields and the same aliases, whichever fields they drop.
-func (s *Schema) HasSameNames(other *Schema) bool {
-	own, others := s.whole(), other.whole()
-	slices.Sort(own.Fields)
-	slices.Sort(others.Fields)
-	return slices.Equal(own.Fields, others.Fields) && own.Rules.onlyAliases().Equal(others.Rules.onlyAliases())
+// SetDigest takes the type of the records, before any field is dropped.
+func (s *Schema) SetDigest(whole declared.Type) {
+	text, _ := json.Marshal([]any{s.Name, whole, s.Rules}) // its defaults are valid JSON
+	s.Digest = crc32.ChecksumIEEE(text)
 }
 
 // whole returns the schema with all its fields and their aliases. It may lack its defaults.

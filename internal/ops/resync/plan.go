@@ -43,11 +43,16 @@ func (p *plan) inspect(ctx context.Context) error {
 	if p.base.Database().IsAfter(p.wanted.Database()) {
 		return fmt.Errorf("%w: a cycle has brought the topic beyond the snapshot of the resync", manifest.ErrConflict)
 	}
-	var err error
-	p.isRecreated, err = isRecreated(ctx, p.match.Options.Source, p.base, p.wanted)
+	name := p.base.LogName(p.match.Options.Source)
+	was, _, err := p.base.MergedSource(ctx, name)
 	if err != nil {
 		return err
 	}
+	now, _, err := p.wanted.MergedSource(ctx, name)
+	if err != nil {
+		return err
+	}
+	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
 	if err := p.inspectRemoved(ctx); err != nil {
 		return err
 	}
@@ -59,17 +64,6 @@ func (p *plan) inspect(ctx context.Context) error {
 		return p.findLostLedgers(ctx)
 	}
 	return nil
-}
-
-// isRecreated reports whether the scratch topic has read a log with another id than the topic has.
-func isRecreated(ctx context.Context, sourceName string, base, wanted *manifest.Manifest) (bool, error) {
-	name := base.LogName(sourceName)
-	was, _, err := base.MergedSource(ctx, name)
-	if err != nil {
-		return false, err
-	}
-	now, _, err := wanted.MergedSource(ctx, name)
-	return was.ID != "" && now.ID != "" && was.ID != now.ID, err
 }
 
 // inspectRemoved finds out whether the topic has read the records that the source has removed. It has their rows if it has also followed

@@ -129,6 +129,8 @@ type run struct {
 
 	hasCaughtUp bool // the ordinary import has succeeded
 
+	hasOtherSchemaIDs bool // the source was created again, so it may number its schemas otherwise
+
 	// evolved is the last position of the topic after it has followed newer schemas; see schemas.go.
 	evolved segments.Null[segments.Position]
 
@@ -228,6 +230,11 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err := p.inspect(ctx); err != nil {
 		return err
 	}
+	if p.isRecreated && r.scratch.env.Schemas.HasKnown() { // only reading the source has shown that
+		r.close()
+		r.hasOtherSchemaIDs = true
+		return r.reconcile(ctx)
+	}
 	types, err := wanted.DeclaredTypes(ctx)
 	if err != nil {
 		return err
@@ -303,7 +310,7 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 	if err != nil {
 		return nil, err
 	}
-	opened.env.Schemas = source.NewSchemaReplay(knownSchema(base, binding))
+	opened.env.Schemas = source.NewSchemaReplay(r.knownSchema(base, binding))
 	return opened, nil
 }
 

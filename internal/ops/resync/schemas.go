@@ -23,12 +23,12 @@ import (
 var errEvolved = errors.New("the rows have been changed for a newer schema")
 
 // knownSchema returns the newest schema of a topic, or nil if its id and its fields say nothing about the source as it is read now.
-func knownSchema(base *manifest.Manifest, binding *source.Rebinding) *evolution.Schema {
+func (r *run) knownSchema(base *manifest.Manifest, binding *source.Rebinding) *evolution.Schema {
 	newest := binding.Memory.Schema
 	decodes := func(option string) bool {
 		return slices.Contains([]string{"format", "schema", "value"}, option)
 	}
-	if newest == nil || newest.ID == 0 || binding.HasMoved() || slices.ContainsFunc(binding.Changed, decodes) {
+	if newest == nil || newest.ID == 0 || r.hasOtherSchemaIDs || binding.HasMoved() || slices.ContainsFunc(binding.Changed, decodes) {
 		return nil
 	}
 	if base.IsEventTable() || binding.Memory.HasEnvelope() || binding.Memory.Facts[mapping.SeveralRecords] { // their stored rows follow no schema
@@ -42,15 +42,6 @@ func (s *scratch) followKnownSchema(ctx context.Context) error {
 	if !s.env.Schemas.HasKnown() || s.sieve.hasPositions {
 		return nil
 	}
-	base := s.sieve.version
-	wanted, err := s.topic.Latest(ctx)
-	if err != nil {
-		return err
-	}
-	hasOtherIDs, err := isRecreated(ctx, s.match.Options.Source, base, wanted) // each Pulsar topic numbers its own schemas
-	if err != nil || hasOtherIDs {
-		return err
-	}
 	return s.env.Schemas.ApplyKnown(ctx, source.NewJob(s.match.Options, s.env), s.topic)
 }
 
@@ -62,7 +53,7 @@ func (p *plan) evolve(ctx context.Context, wanted reading.Memory) error {
 		return nil
 	}
 	how := source.Evolving{
-		HasSameIDs:        p.scratch.env.Schemas.HasKnown() && !p.isRecreated,
+		HasSameIDs:        p.scratch.env.Schemas.HasKnown(),
 		HasIncompleteRows: p.binding.Memory.LeavesOut(wanted.Drop, p.match.Options.Format.Value),
 	}
 	steps, messages, err := p.scratch.env.Schemas.ApplyRead(ctx, source.NewJob(p.match.Options, p.env), p.topic, how)

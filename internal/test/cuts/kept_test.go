@@ -21,6 +21,7 @@ import (
 
 // keptRows is the life of a Kafka topic whose Avro schema changes while retention and log compaction remove records. Meanwhile its user adds
 // a field to drop or removes it, and runs resyncs that keep the rows without a record. Any job may be killed, and its options reverted.
+// The source may move to a mirror, whose registry has other ids.
 //
 // Each record has its own key, except for those with the key "shared", which log compaction removes. A value is the place of its field, so
 // the newest schema says in which column it belongs. Two more fields never change: "secret" is the one to drop, and "pad" makes the rows so
@@ -32,6 +33,12 @@ type keptRows struct {
 	isShared []bool
 	isNested bool // the fields are in the record "in"
 	fold     string
+
+	// isEnvelope makes "in" the value. The envelope renames a field of its own from "a" to "event", which must not touch the rows.
+	isEnvelope bool
+
+	schemas []string
+	records []record
 
 	cluster *kfake.Cluster
 	source  string // the options that name it
@@ -61,8 +68,8 @@ func drawKeptRows(w *world) *keptRows {
 	h := &keptRows{world: w, isNested: w.IntN(3) == 0, fold: pick(w.Rand, "last", "last", "first", "partial"), hasSecret: make(map[int]bool)}
 	h.isDropped = w.IntN(2) == 0
 	h.wasDropped = h.isDropped
+	h.isEnvelope = h.isNested && w.IntN(2) == 0
 	h.versions = [][]avroField{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
-	var records []record
 	for n := range 20 {
 		if n > 3 && len(h.versions) < 6 && w.IntN(3) == 0 {
 			h.versions = append(h.versions, evolve(w.Rand, h.versions[len(h.versions)-1]))
@@ -75,14 +82,17 @@ func drawKeptRows(w *world) *keptRows {
 		for place := range h.versions[id-1] {
 			values = append(values, fmt.Sprint(place))
 		}
+		if h.isEnvelope {
+			values = append(values, "of the envelope")
+		}
 		key, isShared := fmt.Sprint(n), n > 0 && w.IntN(3) == 0
 		if isShared {
 			key = "shared"
 		}
-		h.ids, h.isShared, records = append(h.ids, id), append(h.isShared, isShared), append(records, record{[]byte(key), framed(id, values...)})
+		h.ids, h.isShared = append(h.ids, id), append(h.isShared, isShared)
+		h.records = append(h.records, avroRecord(key, id, values...))
 	}
 
-	var schemas []string
 	name, aliases := "Row", []string{}
 	for i, own := range h.versions {
 		if i > 0 && w.IntN(4) == 0 {
@@ -90,15 +100,35 @@ func drawKeptRows(w *world) *keptRows {
 		}
 		fields := append([]avroField{{Name: "pad", Type: "string"}, {Name: "secret", Type: "string", Default: inventedSecret}}, own...)
 		text, _ := json.Marshal(map[string]any{"type": "record", "name": name, "aliases": aliases, "fields": fields})
-		if h.isNested {
-			text = []byte(rowOf(`{"name":"in","type":` + string(text) + `}`))
+		schema := string(text)
+		switch in := `{"name":"in","type":` + schema + `}`; {
+		case h.isEnvelope && i == 0:
+			schema = rowOf(in + `,{"name":"a","type":"string"}`)
+		case h.isEnvelope:
+			schema = rowOf(in + `,{"name":"event","type":"string","aliases":["a"]}`)
+		case h.isNested:
+			schema = rowOf(in)
 		}
-		schemas = append(schemas, string(text))
+		h.schemas = append(h.schemas, schema)
 	}
-	h.story = slices.Clone(schemas)
-	h.cluster, h.source, h.take = w.compactedKafka(records, schemas...)
-	h.configure("")
+	h.story = slices.Clone(h.schemas)
+	h.startSource()
 	return h
+}
+
+// startSource makes a new source the one to read. It has all records that were sent so far, and its ids begin at a random number.
+func (h *keptRows) startSource() {
+	const lastByteOfID = 4
+	unused := h.IntN(4)
+	records := slices.Clone(h.records)
+	for i := range records {
+		records[i].value = slices.Clone(records[i].value)
+		records[i].value[lastByteOfID] += byte(unused)
+	}
+	h.cluster, h.source, h.take = h.compactedKafka(records, append(make([]string, unused), h.schemas...)...)
+	h.take(0, h.sent)
+	h.story = append(h.story, fmt.Sprint("a source whose ids are higher by ", unused))
+	h.configure("")
 }
 
 // compactedKafka starts a topic of Kafka from which Cluster.Compact removes records. It returns the options that name it.
@@ -118,6 +148,9 @@ func (w *world) compactedKafka(records []record, schemas ...string) (_ *kfake.Cl
 }
 
 func (h *keptRows) configure(options string) {
+	if h.isEnvelope {
+		options += ", value: in"
+	}
 	switch {
 	case h.isDropped && h.isNested:
 		options += ", drop: in.secret"
@@ -146,7 +179,7 @@ func (h *keptRows) step() {
 		h.removeRecordsBefore(h.removed)
 		h.story = append(h.story, fmt.Sprint("retention up to ", h.removed))
 	}
-	switch h.IntN(7) {
+	switch h.IntN(8) {
 	case 0:
 		h.sync("cycle", pipeline.Env{})
 	case 1:
@@ -159,6 +192,12 @@ func (h *keptRows) step() {
 		h.toggleDrop("")
 		h.kill("resync", keepsRows)
 		h.toggleDrop("")
+		h.sync("resync", keepsRows)
+	case 4:
+		h.isDropped, h.wasDropped = !h.isDropped, true // or the ordinary import would add all records of the mirror
+		h.startSource()
+		h.removed = 1
+		h.removeRecordsBefore(h.removed)
 		h.sync("resync", keepsRows)
 	default: // since the ordinary import refuses the new option, the resync is the first to read the new schemas
 		h.toggleDrop("")
@@ -225,7 +264,7 @@ func (h *keptRows) sync(job string, env pipeline.Env) {
 func (h *keptRows) columns() (names []string) {
 	types, err := h.Latest("t").DeclaredTypes(h.Context())
 	h.Must(err)
-	if h.isNested {
+	if h.isNested && !h.isEnvelope {
 		types = types.Fields[0].Type
 	}
 	for _, f := range types.Fields {
@@ -248,7 +287,11 @@ func (h *keptRows) compare(n int, value string) (got, want map[string]string) {
 	}
 	// The manual says which rows get no defaults: updates under fold=partial, and nested records that may lack dropped values.
 	mayLackDefaults := h.fold == "partial" || (h.isNested && h.wasDropped)
-	for place, f := range h.versions[slices.Max(h.ids[:h.read])-1] {
+	version := slices.Max(h.ids[:h.read])
+	if h.isEnvelope {
+		version = h.ids[n]
+	}
+	for place, f := range h.versions[version-1] {
 		_, hasField := got[f.Name]
 		switch {
 		case place < len(h.versions[h.ids[n]-1]):
