@@ -83,7 +83,9 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 		if how.HasIncompleteRows {
 			mapping.AddFact(t.Saved.Findings(), mapping.IncompleteRows)
 		}
-		err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
+		if err = t.beginResync(ctx); err == nil {
+			err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
+		}
 		messages += t.Result.Messages
 		if err != nil {
 			return steps, messages, err
@@ -94,15 +96,25 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 }
 
 // isNextAfter reports whether the first schema that was read is later than the newest one of the real topic, which may be nil. It is not
-// while the scratch topic has yet to pass that schema. Without common ids, it must come right after that schema, or have all its fields.
+// while the scratch topic has yet to pass that schema. Without common ids, it must come right after that schema, or its rules must show it.
 func (r *SchemaReplay) isNextAfter(newest *evolution.Schema, hasSameIDs bool) bool {
 	next := r.read[0].schema
-	isNewest := func(s typedSchema) bool { return (!hasSameIDs || s.schema.ID == newest.ID) && s.schema.Digest == newest.Digest }
+	isNewest := func(s typedSchema) bool {
+		return (!hasSameIDs || s.schema.ID == newest.ID) && s.schema.Digest == newest.Digest
+	}
 	switch {
 	case newest == nil || !next.IsLike(newest) || slices.ContainsFunc(r.read, isNewest):
 		return false
 	case hasSameIDs:
 		return next.Follows(newest)
 	}
-	return r.last == newest.Digest || next.HasFieldsOf(newest)
+	unnumbered := *next
+	unnumbered.ID = newest.ID
+	return r.last == newest.Digest || unnumbered.Follows(newest)
+}
+
+// beginResync stores the doubt that the last commit of a resync settles. Until then, the topic's schema may not fit its options or its source.
+func (t *Import) beginResync(ctx context.Context) error {
+	unfinished := manifest.Doubt{Kind: manifest.DoubtResync, Reason: "a resync has added only a part of its differences"}
+	return t.CommitState(ctx, manifest.Append{Doubts: []manifest.Doubt{unfinished}})
 }

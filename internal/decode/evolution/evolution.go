@@ -75,9 +75,6 @@ func (s *Schema) Follows(other *Schema) bool {
 	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
 
-// HasFieldsOf reports whether s has each top-level field of another schema, under its name or an alias, whichever fields they drop.
-func (s *Schema) HasFieldsOf(other *Schema) bool { return s.whole().mayRenameAll(other.whole()) }
-
 // SetDigest takes the type of the records, before any field is dropped.
 func (s *Schema) SetDigest(whole declared.Type) {
 	text, _ := json.Marshal([]any{s.Name, whole, s.Rules}) // its defaults are valid JSON

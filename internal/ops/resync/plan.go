@@ -249,7 +249,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 // changesKeys reports whether the differences give rows other keys. They may add no row if a killed resync has done that.
 func (p *plan) changesKeys() bool {
 	mayChange := p.binding.HasOtherKeys() || p.scratch.keyChange != ""
-	return slices.Contains(p.binding.Changed, "key") || mayChange && (p.result.Added > 0 || p.base.HasDoubt(manifest.DoubtResync))
+	return slices.Contains(p.binding.Changed, "key") || mayChange && (p.result.Added > 0 || p.followsResync)
 }
 
 // logGap says why the log may not have each change of the source once and in order, although the held-back ones were appended.
@@ -258,7 +258,7 @@ func (p *plan) logGap(d ingest.Differences) string {
 	switch {
 	case p.isRecreated:
 		return "the source was created again, and a resync has taken only the last state of its records"
-	case p.scratch.sieve.hasHeldBack && p.base.HasDoubt(manifest.DoubtResync):
+	case p.scratch.sieve.hasHeldBack && p.followsResync:
 		return "an interrupted resync may have appended some changes twice"
 	case d.Overtaken > 0:
 		return "a resync has appended held-back changes that are older than rows which the topic had"
@@ -304,7 +304,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("%s", p.keptReason(d))
 	case p.risk(d) != "" && !(p.gaps.HasHoles && p.Missing == Delete):
 		add("a resync has taken the rows of the source although %s", p.risk(d))
-	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
+	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.followsResync): // a second resync reads them no better
 		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
 	}
 	if sieve.isUnsure() || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot() || p.mayIgnoreRows()) {

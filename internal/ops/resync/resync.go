@@ -129,6 +129,9 @@ type run struct {
 
 	hasCaughtUp bool // the ordinary import has succeeded
 
+	// followsResync says that the topic has the doubt of an earlier resync. Once mayHaveEvolved is set, this run may have raised it.
+	followsResync, mayHaveEvolved bool
+
 	hasOtherSchemaIDs bool // the source was created again, so it may number its schemas otherwise
 
 	// evolved is the last position of the topic after it has followed newer schemas; see schemas.go.
@@ -199,6 +202,9 @@ func (r *run) reconcile(ctx context.Context) error {
 	base := reader.Snapshot()
 	if err := base.CheckWritable(); err != nil {
 		return err
+	}
+	if !r.mayHaveEvolved {
+		r.followsResync = base.HasDoubt(manifest.DoubtResync)
 	}
 	binding, err := r.match.Rebind(ctx, base)
 	if err != nil {

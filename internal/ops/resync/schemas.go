@@ -58,6 +58,7 @@ func (p *plan) evolve(ctx context.Context, wanted reading.Memory) error {
 	}
 	steps, messages, err := p.scratch.env.Schemas.ApplyRead(ctx, source.NewJob(p.match.Options, p.env), p.topic, how)
 	p.result.Messages += messages
+	p.mayHaveEvolved = p.mayHaveEvolved || steps > 0 || err != nil
 	if err != nil || steps == 0 {
 		return err
 	}

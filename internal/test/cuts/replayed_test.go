@@ -70,7 +70,7 @@ func TestAKeptRowFollowsASchemaWithTheSameIDInAnotherSource(t *testing.T) {
 	for name, send := range map[string]func(*world, string, []record, ...string) func(int, int){"Kafka": (*world).sends, "Pulsar": (*world).sendsToPulsar} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "")
-			send(w, "", []record{avroRecord("a", 1, "A")}, rowOfTexts("name"))(0, 1)
+			send(w, "", []record{avroRecord("a", 1, "A", "removed")}, rowOfTexts("name old"))(0, 1)
 			w.Must(w.cycle())
 			send(w, "", []record{avroRecord("b", 1, "B")}, rowOfTexts("title<name"))(0, 1)
 			w.Must(w.SyncWith(keepsRows, "")[0].Err)
@@ -123,6 +123,9 @@ func TestAKilledResyncLosesNoRenameIfItsDropIsReverted(t *testing.T) {
 			w, revert := dropsTwoRenames(t, []string{"name, title, label", "label"}[at%2])
 			w.killWith(keepsRows, at)
 			revert()
+			m := w.Latest("t")
+			hasChanged := !strings.Contains(w.outcome("").rows[0], `"name"`)
+			w.Equal("whether the rows have changed without a doubt", hasChanged && !m.HasDoubt(manifest.DoubtResync), false)
 			w.Must(w.SyncWith(keepsRows, "")[0].Err)
 			w.Equal("the rows", w.outcome("label").rows, "[a=A b=B c=C d=D]")
 		})
