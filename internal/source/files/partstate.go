@@ -37,7 +37,11 @@ func (p *planner) partStateOf(s *step) (partState, error) {
 	case p.wasWholeLoad(s.file) && k.state.Last.Line != s.file.Size:
 		return partReplaced, nil
 	}
-	return comparePart(p.probe, s.file, k.cursor, k.state)
+	state, err := comparePart(p.probe, s.file, k.cursor, k.state)
+	if state == partGrown && k.IsSuperseded { // a reload has taken back its first rows, so the new ones alone are not enough
+		state = partReplaced
+	}
+	return state, err
 }
 
 // wasCopiedWithChanges reports whether a part has got its time together with a change file that the topic has read.

@@ -98,7 +98,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			checkSeeds(t, tier.Rounds(t, 2, 10, 100), generate)
-			if seed, hasOne := rareSeeds[name]; hasOne {
+			for _, seed := range rareSeeds[name] {
 				withSeed(t, seed, func(t *testing.T, r *rand.Rand) { check(t, r, generate(r)) })
 			}
 		})
@@ -106,10 +106,13 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 }
 
 // rareSeeds give cases that only one seed in thousands has.
-var rareSeeds = map[string]int{
-	"DMS":      880000066, // an old part grows, and another load follows
-	"Debezium": 900000277, // an update lacks a column, and follows an insert that has lost to a delete
-	"aliases":  880000285, // a field gets its first name back
+var rareSeeds = map[string][]int{
+	"DMS": {
+		880000066, // an old part grows, and another load follows
+		980000286, // a part that a load in another format has replaced comes back with more rows
+	},
+	"Debezium": {900000277}, // an update lacks a column, and follows an insert that has lost to a delete
+	"aliases":  {880000285}, // a field gets its first name back
 }
 
 func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
