@@ -38,6 +38,8 @@ type joiner interface {
 type reading struct {
 	bytes int64 // to hold of the new ones, but a page of each at least
 	older int   // how many older ones are read at the same time
+
+	withEvents bool // the joiner reads the event times of the new rows
 }
 
 // reading is how each of some resolve tasks reads that run at the same time.
@@ -72,7 +74,7 @@ func join(ctx context.Context, sources []*source, r segments.DigestRange, how re
 	var dirty []*stream
 	for place, s := range sources {
 		if !s.older {
-			dirty = append(dirty, &stream{source: s, place: int32(place), all: s.out.IsEmpty()})
+			dirty = append(dirty, &stream{source: s, place: int32(place), all: s.out.IsEmpty(), withEvents: how.withEvents})
 		}
 	}
 	parts, err := build(ctx, dirty, r, how.bytes, len(dirty) < len(sources), j)
@@ -277,6 +279,7 @@ type stream struct {
 	ahead segments.IndexPage // what comes after the page, if it was read
 	next  func() (segments.IndexPage, error, bool)
 
+	withEvents bool            // see reading
 	prefetched segments.Millis // nothing reads it; it keeps the compiler from dropping the loads
 }
 
@@ -320,7 +323,7 @@ func (s *stream) takesPart(row uint32) bool { return s.all || !s.out.Contains(ro
 // are not above through.
 func (s *stream) build(through uint64, t *table, j joiner) {
 	for !s.isAtEnd() {
-		if s.events != nil {
+		if s.withEvents {
 			s.prefetchEvents(through)
 		}
 		for n := s.page.Len(); s.at < n; s.at++ {

@@ -116,17 +116,16 @@ func resolve(ctx context.Context, sources []*source, r segments.DigestRange, set
 			continue
 		}
 		j := &winners{sources: sources, rule: rule, verdict: all}
-		if rule.ByEvent() {
+		if rule.ByEvent() && !areInEventOrder(sources) { // otherwise the positions give the same winners
 			times := newOlderEvents(sources)
-			if err := join(ctx, sources, part, how, times); err != nil {
-				return nil, err
-			}
-			if err := times.read(ctx); err != nil {
+			if err := times.find(ctx, part, how); err != nil {
 				return nil, err
 			}
 			j.eventOf = times.of
 		}
-		if err := join(ctx, sources, part, how, j); err != nil {
+		choosing := how
+		choosing.withEvents = j.eventOf != nil
+		if err := join(ctx, sources, part, choosing, j); err != nil {
 			return nil, err
 		}
 	}
@@ -266,8 +265,14 @@ func (o *olderEvents) build(*slot, candidate)       {}
 func (o *olderEvents) probe(_ *slot, row candidate) { o.sets[row.place].Add(row.row) }
 func (o *olderEvents) finish(*slot)                 {}
 
-// read reads the event times of all rows that were found.
-func (o *olderEvents) read(ctx context.Context) error {
+// find finds the older rows of the new keys with a digest in r, and reads their event times.
+func (o *olderEvents) find(ctx context.Context, r segments.DigestRange, how reading) error {
+	if !slices.ContainsFunc(o.sources, func(s *source) bool { return s.older }) {
+		return nil
+	}
+	if err := join(ctx, o.sources, r, how, o); err != nil {
+		return err
+	}
 	for place, set := range o.sets {
 		if set.IsEmpty() {
 			continue

@@ -95,6 +95,29 @@ func TestFold(t *testing.T) {
 	}
 }
 
+// Positions alone decide if the event times of the new segments never go back.
+func TestEventTimesDecideWhereverTheyGoBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		texts []string
+		want  string
+	}{
+		"nowhere":          {[]string{"1:0 a=1 event=1\n1:1 a=2 event=5", "2:0 a=3 event=5"}, "2:0 a=3 event=5"},
+		"within a segment": {[]string{"1:0 a=1 event=5\n1:1 a=2 event=1", "2:0 a=3 event=2"}, "1:0 a=1 event=5"},
+		"between segments": {[]string{"1:0 a=1 event=1\n1:1 a=2 event=5", "2:0 a=3 event=4"}, "1:1 a=2 event=5"},
+		"to no time":       {[]string{"1:0 a=1 event=5", "2:0 a=2"}, "1:0 a=1 event=5"},
+		"past an abort":    {[]string{"1:0 a=1 event=5", "2:0 a=2 txn=1,1 event=1\n2:1 abort txn=1,1", "3:0 a=3 event=4"}, "1:0 a=1 event=5"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "order=event_time")
+			for _, text := range c.texts {
+				w.add(text)
+			}
+			w.run()
+			w.want(c.want)
+		})
+	}
+}
+
 // The zero Job works, and values that make no sense are refused.
 func TestJobs(t *testing.T) {
 	w := newWorld(t)

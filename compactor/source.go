@@ -408,9 +408,20 @@ func (s *source) sort(rows *segments.Rows, i int, r segments.Range, aborted txnf
 type ranks struct {
 	millis []segments.Millis
 	nanos  []int32 // nil while all are 0
+
+	// Of the rows that were set.
+	first, last segments.Null[segments.Instant]
+	goesBack    bool // one is earlier than the row before it
 }
 
+// set takes the rows in their order.
 func (r *ranks) set(row uint32, rank segments.Instant) {
+	if !r.first.Valid {
+		r.first = segments.Some(rank)
+	} else if rank.Before(r.last.V) {
+		r.goesBack = true
+	}
+	r.last = segments.Some(rank)
 	r.millis[row] = rank.Millis
 	if rank.Nanos == 0 {
 		return
@@ -427,6 +438,24 @@ func (r *ranks) at(row uint32) segments.Instant {
 		rank.Nanos = r.nanos[row]
 	}
 	return rank
+}
+
+// areInEventOrder reports whether some sources are all originals, and no row that takes part has an earlier event time than one before it.
+func areInEventOrder(sources []*source) bool {
+	var last segments.Null[segments.Instant]
+	for _, s := range sources {
+		if s.events == nil || s.events.goesBack {
+			return false
+		}
+		if !s.events.first.Valid {
+			continue
+		}
+		if last.Valid && s.events.first.V.Before(last.V) {
+			return false
+		}
+		last = s.events.last
+	}
+	return true
 }
 
 // rowSet is a set of rows of one segment, with a bit for each of its rows as soon as
