@@ -52,6 +52,7 @@ type original struct {
 	manifest.Segment
 	data, index *segments.Buffer
 	file        *segments.File
+	paged       *segments.File // the same with the pages that an import of this process has made, or nil
 	err         error
 
 	hasNewIndex bool
@@ -91,8 +92,12 @@ func (o *original) read(ctx context.Context, t *manifest.Topic) error {
 	o.data.WriteWithoutCopy(data)
 	o.index.WriteWithoutCopy(index)
 	o.file, err = segments.Open(ctx, name, o.data.Source(), o.index.Source(), o.Info)
-	if err == nil {
-		o.file.UseHasher(t.Hasher())
+	if err != nil {
+		return err
+	}
+	o.file.UseHasher(t.Hasher())
+	if pages, ok := t.Env().Pages.Find(&o.Info); ok {
+		o.paged, err = o.file.WithIndex(ctx, pages.Source, pages.Info)
 	}
 	return err
 }
@@ -106,7 +111,7 @@ func (o *original) remakeIndex(ctx context.Context) error {
 	o.hasNewIndex = true
 	all := roaring.New()
 	all.AddRange(0, uint64(o.Info.Counts.Rows()))
-	index, info, err := o.file.LiveIndex(ctx, all)
+	index, info, err := cmp.Or(o.paged, o.file).LiveIndex(ctx, all)
 	if err == nil {
 		o.index, o.Info.Index = index, info
 	}
