@@ -318,18 +318,31 @@ func (a *advisor) noteInnerRows() {
 	if !a.sample.IsJSON || len(a.records) != len(a.sample.Parts) {
 		return
 	}
-	longest, rows := "", 1
-	fields := fieldsOf(a.records[0].Value)
+	path, rows := longestList(a.records[0].Value)
+	if rows < 2 {
+		return
+	}
+	filter := "."
+	for _, name := range path {
+		filter += "[" + strconv.Quote(name) + "]"
+	}
+	a.note("The file is one object, and becomes one row. If the rows are the %s of its list %q, write them to a file of their own: jq -c %s FILE",
+		count(rows, "object"), strings.Join(path, "."), shell.Quote(filter+"[]"))
+}
+
+// longestList returns the path and the length of the longest list of objects in a JSON object, or in the objects that are nested in it.
+func longestList(object []byte) (path []string, length int) {
+	fields := fieldsOf(object)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		var list []map[string]jsontext.Value
-		if json.Unmarshal(fields[name], &list) == nil && len(list) > rows {
-			longest, rows = name, len(list)
+		if json.Unmarshal(fields[name], &list) == nil && len(list) > length {
+			path, length = []string{name}, len(list)
+		}
+		if inner, innerLength := longestList(fields[name]); innerLength > length {
+			path, length = append([]string{name}, inner...), innerLength
 		}
 	}
-	if longest != "" {
-		a.note("The file is one object, and becomes one row. If the rows are the %s of its list %q, write them to a file of their own: jq -c %s FILE",
-			count(rows, "object"), longest, shell.Quote(".["+strconv.Quote(longest)+"][]"))
-	}
+	return path, length
 }
 
 // adviseExports looks for a key that each dated export has once, and reports whether these are exports of the whole table.
