@@ -58,6 +58,10 @@ type Env struct {
 	// AlsoDrop is not nil if a resync imports the backlog of a database with the topic's earlier options. It has the new drop.
 	AlsoDrop []string
 
+	// ConfirmUndo is called before the comparison with a database returns the rows of a restore or a manual import to those of the source.
+	// Its error stops the import. It can be nil.
+	ConfirmUndo func() error
+
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.
 	OnKeyChange KeyChangePolicy
 

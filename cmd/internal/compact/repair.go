@@ -266,7 +266,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	p.topics++
 	switch {
 	case r.Err != nil, len(r.Problems)+len(r.Notes) > 0:
-	case !p.isDryRun && r.Health == health.Failing: // a history, whose main topic has the error
+	case !p.isDryRun && (r.Health == health.Failing || r.Health == health.Suspect): // a history, whose main topic has the problem
 	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++
 		p.lastHealthy = r.Topic

@@ -57,7 +57,8 @@ func (t *task) failure() error {
 	if errors.Is(t.importErr, ingest.ErrRejected) && cause.Text == "" { // it has gone on behind them
 		return nil
 	}
-	if t.importErr != nil {
+	isDeclined := errors.Is(t.importErr, resync.ErrRefused)
+	if t.importErr != nil && !isDeclined {
 		cause = cmp.Or(cause, describe(t.importErr)) // an import that is overtaken each time gets nowhere either
 	}
 	if cause.Text == "" {

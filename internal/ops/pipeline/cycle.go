@@ -78,6 +78,9 @@ type Env struct {
 	// Confirm is resync.Options.Confirm.
 	Confirm func(resync.Result) error
 
+	// ConfirmUndo is source.Env.ConfirmUndo for a topic. Several goroutines may call it at once. It can be nil.
+	ConfirmUndo func(topic string) error
+
 	// Catalog names the catalog that has the tables; "": they are in their folders.
 	Catalog string
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/ops/health/lag"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/ops/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
@@ -239,6 +240,9 @@ func (t *task) inputs() source.Env {
 func (t *task) inputsWithin(memory int64, progress func(topic string, bytes int64) (func(int64), func())) source.Env {
 	env := t.inputs()
 	env.MaxMemory, env.MergeBytes, env.Progress = memory, min(memory/8, 64<<20), progress
+	if t.ConfirmUndo != nil {
+		env.ConfirmUndo = func() error { return resync.Declined(t.ConfirmUndo(t.result.Topic)) }
+	}
 	return env
 }
 

@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -58,6 +59,9 @@ type Job struct {
 
 	// Accept is called with each problem that is left, and that an acknowledgement would end. It reports whether to make that.
 	Accept func(health.Problem) bool
+
+	asking      sync.Mutex       // topics take their turns in a cycle at the same time
+	undoAnswers map[string]error // of confirmUndo, by topic
 }
 
 // Step is a job that a repair has run, or that a dry run would.
@@ -112,10 +116,8 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	if err := j.checkProgram(before, names); err != nil {
 		return err
 	}
-	wasSuspect, err := j.lookBefore(ctx, names)
-	if err != nil {
-		return err
-	}
+	wasSuspect := j.suspectAmong(ctx, names)
+	j.undoAnswers = make(map[string]error)
 	results, err := j.cycle(ctx, func(env *pipeline.Env) { env.Only = only })
 	if err != nil {
 		return err
@@ -133,6 +135,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	for _, synced := range results {
 		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Repaired: synced.Repaired, Steps: []Step{}}}
 		r.result.WasSuspect = wasSuspect[synced.Topic]
+		r.isDeclined = j.undoAnswers[synced.Topic] != nil
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
 		if only == "" && errors.As(r.result.Err, new(*resync.Undecided)) {
@@ -162,28 +165,30 @@ func (j *Job) forgetPending(ctx context.Context, topics []string, cycle []pipeli
 	return lag.ForgetPending(ctx, j.Env.Store, file, topics)
 }
 
-// lookBefore returns which of some topics have doubts before the first cycle. It asks if that cycle would undo what a person has changed,
-// as it does when it repairs a topic of Postgres. It leaves other errors to the repairs of the topics.
-func (j *Job) lookBefore(ctx context.Context, topics []string) (isSuspect map[string]bool, _ error) {
-	isSuspect = make(map[string]bool)
+// suspectAmong returns which of some topics have doubts. It leaves errors to the repairs of the topics.
+func (j *Job) suspectAmong(ctx context.Context, topics []string) map[string]bool {
+	isSuspect := make(map[string]bool)
 	for _, name := range topics {
 		t, err := manifest.Open(ctx, j.Env.Store, name, j.Env.Topics)
 		if err != nil {
 			continue
 		}
 		m, err := t.Latest(ctx)
-		if err != nil {
-			continue
-		}
-		isSuspect[name] = m.IsSuspect()
-		comparesAll := m.Database() != nil && (m.HasDoubt(manifest.DoubtWrongRows) || m.HasDoubt(manifest.DoubtLostValue))
-		if comparesAll && m.EditedIn != 0 && j.File != nil && !j.Env.DryRun {
-			if err := j.Confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
-				return nil, err
-			}
-		}
+		isSuspect[name] = err == nil && m.IsSuspect()
 	}
-	return isSuspect, nil
+	return isSuspect
+}
+
+// confirmUndo is pipeline.Env.ConfirmUndo. It asks one question at a time, and only once for each topic.
+func (j *Job) confirmUndo(topic string) error {
+	j.asking.Lock()
+	defer j.asking.Unlock()
+	answer, hasAsked := j.undoAnswers[topic]
+	if !hasAsked {
+		answer = j.Confirm("The repair of " + topic + " returns the rows from a restore or from another import to those of the source.")
+		j.undoAnswers[topic] = answer
+	}
+	return answer
 }
 
 // ErrOtherProgram says that a sync file belongs to the program for another kind of table.
@@ -216,7 +221,7 @@ func (j *Job) cycle(ctx context.Context, choose func(*pipeline.Env)) ([]pipeline
 		return nil, nil
 	}
 	env := j.Env
-	env.IsByHand = true
+	env.IsByHand, env.ConfirmUndo = true, j.confirmUndo
 	choose(&env)
 	if env.Resync == "" {
 		env.Missing = ""
@@ -386,6 +391,9 @@ func (r *run) resync(ctx context.Context) error {
 	case !r.hasSource() && r.Env.Missing != "":
 		return source.Usagef("--missing needs the source of %s, so name its sync file with --sync", r.m.Name)
 	case !r.hasSource():
+		return nil
+	case r.undoAnswers[r.m.Name] != nil: // a resync would undo the same rows
+		r.planned = append(r.planned, jobreport.Resync)
 		return nil
 	case errors.Is(r.synced.Err, commandline.ErrResync), errors.Is(r.synced.Err, source.ErrReplaced), r.synced.Err != nil && r.Env.Missing != "":
 		reason = cmp.Or(r.synced.Cause, "the import has stopped")

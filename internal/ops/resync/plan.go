@@ -233,7 +233,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	}
 	if p.Confirm != nil && !p.DryRun && !isConfirmed {
 		if err := p.Confirm(*r); err != nil {
-			return ingest.Decision{}, declined{err}
+			return ingest.Decision{}, Declined(err)
 		}
 	}
 	decision := ingest.Decision{IsDryRun: p.DryRun, DeletesAbsent: !keeps, Takeover: p.takeover(r.Kept > 0)}

@@ -56,7 +56,14 @@ type Options struct {
 	Confirm func(Result) error
 }
 
-// declined is an error of Confirm. It is an ErrRefused, too.
+// Declined returns the error of a question as one that is an ErrRefused, too, and so says nothing about the health of the topic. nil stays nil.
+func Declined(err error) error {
+	if err == nil {
+		return nil
+	}
+	return declined{err}
+}
+
 type declined struct{ error }
 
 func (d declined) Unwrap() []error { return []error{d.error, ErrRefused} }

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -63,6 +64,15 @@ const lastMessage = fold.Rule(0)
 
 // NewSorter returns a sorter for the memory of the import.
 func (w *Writer) NewSorter() *spill.Sorter { return reconcile.NewSorter(w.To.Env.MaxMemory) }
+
+// BeginComparison belongs before any step that makes the stored rows those of a scan. It asks if that undoes what a person has changed.
+func (w *Writer) BeginComparison() error {
+	isEdited := w.Start.EditedIn != 0 || w.Start.HasDoubt(manifest.DoubtRestored) // release 0.5.0 has stored only the doubt
+	if confirm := w.To.Env.ConfirmUndo; isEdited && confirm != nil {
+		return confirm()
+	}
+	return nil
+}
 
 // Compare commits what was added so far, and reads the topic while scan passes the rows of the table to add. scan must add no messages.
 // Compare then calls pair for each row of either side, in no useful order. A row that one side lacks is nil there. The rows are valid during the call.

@@ -2,6 +2,7 @@ package databases_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -144,6 +145,21 @@ var contract = map[string]func(*world){
 		w.Audits("t", "source", "different 3 n")
 		w.syncs("t")
 		w.DoubtsOf("t")
+	},
+	"a repair asks before its cycle undoes a manual import": func(w *world) {
+		w.sql(insert("t", 1, 3, "%[1]d, 'a'"))
+		w.syncs("t")
+		w.importByHand("t", `{"id":3,"n":0}`, `{"id":9}`)
+		edited := w.inTopic("t")
+		w.sql("alter table t add c int default 1")
+		declined := errors.New("no")
+		result, questions := w.repair("t", declined)
+		w.Equal("the refusal and its questions", []any{errors.Is(result.Err, declined), questions, result.Health}, []any{true, 1, "ok"})
+		w.same("the topic after a no", w.inTopic("t"), edited)
+		result, questions = w.repair("t", nil)
+		w.Must(result.Err)
+		w.Equal("the questions", questions, 1)
+		w.same("the topic after a yes", w.inTopic("t"), w.rows("t"))
 	},
 	"a backfill equals the table, which changes meanwhile": func(w *world) {
 		w.sql(insert("t", 1, 9000, "%[1]d, 'a'"))

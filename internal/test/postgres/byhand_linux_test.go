@@ -32,6 +32,8 @@ func TestCyclesGoOnAfterAManualImportAndARepairAsksBeforeItUndoesThat(t *testing
 	d.Must(err)
 	declined := errors.New("no")
 	job := repair.Job{File: file, Env: env, Confirm: func(string) error { return declined }}
-	d.Equal("the error of the repair", job.Run(t.Context(), "public.t", func(repair.Result) {}), declined)
+	var result repair.Result
+	d.Must(job.Run(t.Context(), "public.t", func(r repair.Result) { result = r }))
+	d.Equal("whether the repair was declined", errors.Is(result.Err, declined), true)
 	d.DoubtsOf("public.t", manifest.DoubtWrongRows)
 }

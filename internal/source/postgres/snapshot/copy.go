@@ -95,6 +95,11 @@ func (r *Copier) RegionLeft() Region {
 func (r *Copier) CopyRest(ctx context.Context) error {
 	r.UsesTxn = true
 	job := &r.Cursor.Copy
+	if job.Compares || job.Sweeps {
+		if err := r.BeginComparison(); err != nil {
+			return err
+		}
+	}
 	if job.Clears {
 		if err := r.Truncate(ctx); err != nil {
 			return err
