@@ -29,6 +29,14 @@ func (g *schemaGuard) skippedBefore(own *evolution.Schema) []evolution.Rename {
 	return replay.known.RenamesBetween(g.into.Saved.Schema, own)
 }
 
+// chainTo returns the rules that lead from the newest schema to a later one. They end with some rules of that schema.
+func (g *schemaGuard) chainTo(own *evolution.Schema, last *evolution.Rules) (chain evolution.Chain) {
+	for _, skipped := range g.skippedBefore(own) {
+		chain = append(chain, skipped.Rules)
+	}
+	return append(chain, last)
+}
+
 // changesRows reports whether a schema that follows the newest one may read some rows of a version otherwise.
 func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) bool {
 	newest, rules := g.into.Saved.Schema, own.Rules.Effective()
@@ -36,7 +44,7 @@ func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) b
 		return false // only the columns to drop differ, and a killed job may have begun with the next schema
 	}
 	hasNewRules := rules != nil && (newest == nil || !rules.Equal(newest.Rules.Effective()))
-	mayHaveRows := newest != nil || !m.Last.IsNone()
+	mayHaveRows := newest != nil || !m.Last.IsNone() || g.hasOtherRows
 	hasSkipped := len(g.skippedBefore(own)) > 0
 	return (hasNewRules || hasSkipped) && mayHaveRows && !m.IsEventTable() && !mapping.HasFact(g.into.Saved.Findings(), mapping.SeveralRecords)
 }
@@ -48,11 +56,7 @@ func (g *schemaGuard) changeRows(ctx context.Context, m *manifest.Manifest, own 
 	if mapping.HasFact(saved.Findings(), mapping.IncompleteRows) {
 		rules = own.ForIncompleteRows(saved.Schema)
 	}
-	var chain evolution.Chain
-	for _, skipped := range g.skippedBefore(own) {
-		chain = append(chain, skipped.Rules)
-	}
-	chain = append(chain, rules)
+	chain := g.chainTo(own, rules)
 	moves := ingest.Moves{
 		With: m, ChangesValues: true,
 		Stored: Read(ctx, g.into.Topic, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, Version: readerlib.Numbered(m.Version)}),
@@ -92,7 +96,7 @@ func (t *Import) follow(ctx context.Context, own evolution.Schema, types declare
 	newest, last := t.Saved.Schema, t.Latest.Last
 	g := newSchemaGuard(t, ingest.Settings{Writer: t.Env.Writer, MaxMemory: t.Env.MaxMemory, Format: format.Settings{Drop: t.Saved.Drop}})
 	if newest != nil && own.Rules != nil {
-		g.doubtStrandedName(evolution.Chain{own.Rules}, newest)
+		g.doubtStrandedName(g.chainTo(&own, own.Rules), newest)
 	}
 	if g.changesRows(t.Latest, &own) {
 		if last, err = g.changeRows(ctx, t.Latest, &own, types); err != nil {

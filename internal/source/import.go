@@ -40,6 +40,8 @@ type Import struct {
 	binding *bindingChange
 	order   order.Checker
 
+	schemaOrigin string // see Match.SchemaOrigin
+
 	hasDoubted  bool // the import has raised a doubt
 	isSearching bool // see dropsearch.go
 

@@ -2,8 +2,10 @@ package source
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -21,6 +23,11 @@ type SchemaReplay struct {
 type typedSchema struct {
 	schema *evolution.Schema
 	types  declared.Type // of its records
+}
+
+// SchemaOriginOf returns the evolution.Schema.Origin of the schemas that some options read at a Match.Place.
+func SchemaOriginOf(place string, o *Options) string {
+	return shortDigest(fmt.Sprintln(place, o.Source, reading.WithoutSecrets(o.Registry)))
 }
 
 // NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it.
@@ -48,7 +55,7 @@ func (r *SchemaReplay) ApplyKnown(ctx context.Context, job *Job, scratch *manife
 		return err
 	}
 	switch newest := t.Saved.Schema; {
-	case newest == nil && !t.Latest.Last.IsNone(): // its rows are not Avro
+	case newest == nil && t.Latest.OriginalTotals().Counts.Messages > 0: // its rows are not Avro
 		return nil
 	case newest != nil && (newest.ID == r.known.ID || !r.known.IsLike(newest) || !r.known.Follows(newest)):
 		return nil
@@ -83,8 +90,12 @@ func (r *SchemaReplay) ApplyRead(ctx context.Context, job *Job, topic *manifest.
 		if how.HasIncompleteRows {
 			mapping.AddFact(t.Saved.Findings(), mapping.IncompleteRows)
 		}
+		next := *r.read[0].schema
+		if !how.HasSameIDs { // if the resync is killed, the topic is left with ids of two sources
+			next.Origin = ""
+		}
 		if err = t.beginResync(ctx); err == nil {
-			err = t.follow(ctx, *r.read[0].schema, r.read[0].types)
+			err = t.follow(ctx, next, r.read[0].types)
 		}
 		messages += t.Result.Messages
 		if err != nil {

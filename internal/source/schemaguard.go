@@ -53,6 +53,8 @@ type schemaGuard struct {
 	dropper  *mapping.Dropper // removes what a default would bring back, such as a field in one key of a map
 
 	rules map[*evolution.Schema]*reader // for the records of each schema that has passed
+
+	hasOtherRows bool // a value that is not Avro has passed, and may not be committed yet
 }
 
 func newSchemaGuard(into *Import, s ingest.Settings) *schemaGuard {
@@ -68,6 +70,7 @@ type reader struct {
 
 func (g *schemaGuard) Knows(rec *format.Record) bool {
 	own := record.NotesOf(rec).Schema
+	g.hasOtherRows = g.hasOtherRows || (own == nil && hasValue(rec))
 	if own == nil || !g.hasRow(rec) || g.into.isSearching {
 		return true
 	}
@@ -80,8 +83,11 @@ func (g *schemaGuard) Knows(rec *format.Record) bool {
 
 // hasRow reports whether a record has a value that its schema describes. The part that the option value names may have no declared type.
 func (g *schemaGuard) hasRow(rec *format.Record) bool {
-	hasValue := func(m segments.Message) bool { return m.Value != nil }
-	return rec.Types != nil || (len(g.value) > 0 && slices.ContainsFunc(rec.Messages, hasValue))
+	return rec.Types != nil || (len(g.value) > 0 && hasValue(rec))
+}
+
+func hasValue(rec *format.Record) bool {
+	return slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return m.Value != nil })
 }
 
 // apply keeps the fingerprint of the record, which must not depend on the schemas that have come before it.
@@ -107,8 +113,10 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 		stored = *rec.Types
 	}
 	own.Restrict(stored)
+	own.Origin = g.into.schemaOrigin
 	if replay := g.into.Env.Schemas; replay.HasKnown() && own.IsLike(replay.known) {
 		own.AddNamesOf(replay.known) // the source may have lost the schema that links two of them
+		own.Renames = g.skippedBefore(&own)
 	}
 	return &own
 }
@@ -137,18 +145,28 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		if was, now, isFound := own.FindUndropped(newest); isFound {
 			return false, option.Errorf("%w: a schema has renamed %q to %q, so add that to {drop}", ingest.ErrBadInput, was, now)
 		}
-		g.doubtStrandedName(evolution.Chain{own.Rules}, newest)
+		g.doubtStrandedName(g.chainTo(own, own.Rules), newest)
 	}
 	switch hasOwnPosition := rec.ID.Valid && !rec.Copy.Valid; {
-	case !g.changesRows(m, own):
-	case !hasOwnPosition:
+	case hasOwnPosition:
+		g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
+	case mapping.HasFact(facts, mapping.SeveralRecords):
+		g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
+	case g.changesRows(m, own):
 		return g.into.beginSearch(), nil
-	default:
-		g.into.Doubts.Raise(manifest.DoubtInput, "older rows lack the aliases and defaults of a new schema, because the source assigns the positions "+
-			"and none is free for changed rows; acknowledge this doubt, or give the records of that schema a new topic")
 	}
 	g.passNewest(rec, own)
 	return true, nil
+}
+
+// doubtUnchangedRows raises a doubt if the rows of earlier schemas would have to change for a new one, which is impossible for some reason.
+func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) {
+	newest := g.into.Saved.Schema
+	if newest == nil || m.IsEventTable() || !own.Rules.AddsTo(newest.Rules) {
+		return
+	}
+	g.into.Doubts.Raise(manifest.DoubtInput,
+		"older rows lack the aliases and defaults of a new schema, because %s; acknowledge this doubt, or give the records of that schema a new topic", reason)
 }
 
 // doubtStrandedName raises a doubt if a chain cannot rename a field of an older schema, whose values then stay in the wrong column.

@@ -203,6 +203,8 @@ type Match struct {
 	WasSynced bool   // an earlier cycle has read it into the topic
 	IsFormer  bool   // Group.Follow has found it, so the topic keeps its place
 
+	SchemaOrigin string // a sync sets it to SchemaOriginOf the Place and the Options
+
 	looked looked // by the last Backlog
 }
 
@@ -236,7 +238,7 @@ func (m *Match) Import(ctx context.Context, env Env, t *manifest.Topic) (Result,
 		if err := to.bind(ctx, m); err != nil {
 			return err
 		}
-		to.Listing = m.looked.take(to.Latest)
+		to.Listing, to.schemaOrigin = m.looked.take(to.Latest), m.SchemaOrigin
 		return m.Source.Import(ctx, to)
 	})
 }

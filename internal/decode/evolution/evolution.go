@@ -22,6 +22,10 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry or its Pulsar topic, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
+	// Origin identifies the source that has shown this schema and all that it has replaced, with the registry that has given them their
+	// ids. It is empty if these were several sources, or if no sync has read one of the schemas.
+	Origin string `json:"origin,omitempty"`
+
 	// Digest covers the name, the types and the rules. It is the same in any registry, and whichever fields are dropped.
 	Digest uint32 `json:"digest,omitzero"`
 
@@ -65,7 +69,7 @@ func (s *Schema) Follows(other *Schema) bool {
 		return false
 	case s.ID < other.ID && (!own.mayRenameAll(others) || others.knowsNewNameOf(own)):
 		return false
-	case s.ID > other.ID && !others.mayRenameAll(own):
+	case s.ID > other.ID && (!others.mayRenameAll(own) || own.knowsNewNameOf(others)):
 		return true
 	case renames != isRenamed:
 		return renames
@@ -93,6 +97,9 @@ func (s *Schema) Replace(other *Schema, skipped ...Rename) {
 	s.Renames = skipped
 	if other == nil {
 		return
+	}
+	if s.Origin != other.Origin {
+		s.Origin = ""
 	}
 	s.Renames = slices.Concat(other.allRenames(), skipped)
 	s.AddNamesOf(other)
@@ -223,6 +230,26 @@ func (r *Rules) Effective() *Rules {
 		return nil
 	}
 	return left
+}
+
+// AddsTo reports whether the rules have an alias or a default that those of the schema before them lack. Both may be nil.
+func (r *Rules) AddsTo(earlier *Rules) bool {
+	if r == nil {
+		return false
+	}
+	earlier = cmp.Or(earlier, new(Rules))
+	for _, f := range r.Fields {
+		var was Field
+		if at := earlier.placeOf(f.Name); at >= 0 {
+			was = earlier.Fields[at]
+		}
+		hasNewAlias := slices.ContainsFunc(f.Aliases, func(alias string) bool { return !slices.Contains(was.Aliases, alias) })
+		hasNewDefault := f.Default != nil && was.Default == nil
+		if !f.IsDropped && (hasNewAlias || hasNewDefault || f.Inner.AddsTo(was.Inner)) {
+			return true
+		}
+	}
+	return r.Each.AddsTo(earlier.Each)
 }
 
 // Apply returns a value as the rules read it. It is the same slice if nothing changes. r may be nil.

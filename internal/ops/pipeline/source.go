@@ -127,6 +127,7 @@ func (s *spec) identify(match *source.Match, last mark) {
 		place, _ = filepath.Abs(service) // without a current folder, no file is found
 	}
 	match.Place = fmt.Sprintln(strings.TrimSuffix(place, "/"), match.Name)
+	match.SchemaOrigin = source.SchemaOriginOf(match.Place, &match.Options)
 	match.From, match.IsLog = from, s.HasPartitions
 	match.WasSynced = last.source == s.id() && last.read != 0
 }

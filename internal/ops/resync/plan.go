@@ -33,6 +33,9 @@ type plan struct {
 	newFiles     []manifest.Source
 	hadBeginning bool // the topic has the rows of the records that the source has lost at its beginning
 	skipsRecords bool // the source has removed records that the topic has not read
+
+	// mayBeRecreated is isRecreated, and also holds for a log without an id that does not go on where the topic has read it.
+	mayBeRecreated bool
 }
 
 // inspect compares what the topic and the scratch topic have read.
@@ -56,6 +59,8 @@ func (p *plan) inspect(ctx context.Context) error {
 	if err := p.inspectRemoved(ctx); err != nil {
 		return err
 	}
+	hasGap := p.skipsRecords || p.base.HasDoubt(manifest.DoubtMissedRecords)
+	p.mayBeRecreated = p.isRecreated || (now.ID == "" && hasGap)
 	p.newFiles, err = p.scratch.sieve.newFiles(ctx, p.wanted)
 	if err != nil {
 		return err

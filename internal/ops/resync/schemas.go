@@ -28,7 +28,7 @@ func (r *run) knownSchema(base *manifest.Manifest, binding *source.Rebinding) *e
 	decodes := func(option string) bool {
 		return slices.Contains([]string{"format", "schema", "value"}, option)
 	}
-	if newest == nil || newest.ID == 0 || r.hasOtherSchemaIDs || binding.HasMoved() || slices.ContainsFunc(binding.Changed, decodes) {
+	if newest == nil || newest.ID == 0 || newest.Origin != r.match.SchemaOrigin || r.hasOtherSchemaIDs || slices.ContainsFunc(binding.Changed, decodes) {
 		return nil
 	}
 	if base.IsEventTable() || binding.Memory.HasEnvelope() || binding.Memory.Facts[mapping.SeveralRecords] { // their stored rows follow no schema

@@ -15,13 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // keptRows is the life of a Kafka topic whose Avro schema changes while retention and log compaction remove records. Meanwhile its user adds
 // a field to drop or removes it, and runs resyncs that keep the rows without a record. Any job may be killed, and its options reverted.
-// The source may move to a mirror, whose registry has other ids.
+// The source may move to a mirror, whose registry has other ids, and back. The topic may first have read a wrong source.
 //
 // Each record has its own key, except for those with the key "shared", which log compaction removes. A value is the place of its field, so
 // the newest schema says in which column it belongs. Two more fields never change: "secret" is the one to drop, and "pad" makes the rows so
@@ -42,10 +43,12 @@ type keptRows struct {
 
 	cluster *kfake.Cluster
 	source  string // the options that name it
+	logName string // the option source, or ""
 	take    func(from, to int)
 	story   []string
 
 	removed, read, sent   int // counts of records
+	hasLostRecords        bool
 	isDropped, wasDropped bool
 	hasSecret             map[int]bool // of the row of each record
 }
@@ -54,14 +57,15 @@ const inventedSecret = "invented" // its default, which no row may get
 
 func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 5, 50, 500), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		h := drawKeptRows(&world{pipelinetest.NewWorld(t, ""), r})
-		h.send(3 + r.IntN(3))
-		h.sync("cycle", pipeline.Env{})
+		h.begin()
 		for h.sent < len(h.ids) {
 			h.step()
 		}
-	})
+	}
+	forSeeds(t, tier.Rounds(t, 5, 50, 500), test)
+	withSeed(t, 59, test) // rare: a field gets its first name back in a schema that the source has lost
 }
 
 func drawKeptRows(w *world) *keptRows {
@@ -112,8 +116,38 @@ func drawKeptRows(w *world) *keptRows {
 		h.schemas = append(h.schemas, schema)
 	}
 	h.story = slices.Clone(h.schemas)
-	h.startSource()
 	return h
+}
+
+// begin fills the topic with the first records.
+func (h *keptRows) begin() {
+	wasWrong := h.IntN(3) == 0
+	if wasWrong {
+		h.readWrongSource()
+	}
+	h.startSource()
+	h.send(3 + h.IntN(3))
+	if wasWrong {
+		h.sync("resync", pipeline.Env{Resync: "t", Missing: resync.Delete})
+	} else {
+		h.sync("cycle", pipeline.Env{})
+	}
+}
+
+// readWrongSource gives the topic a row of a schema with a high id, and with a default that no other row may get.
+func (h *keptRows) readWrongSource() {
+	const id = 20
+	schemas := make([]string, id)
+	schemas[id-1] = strings.Replace(h.schemas[0], `{"name":"pad"`, `{"name":"stage","type":"string","default":"test"},{"name":"pad"`, 1)
+	values := []any{"test", "", "true", "0", "1"}
+	if h.isEnvelope {
+		values = append(values, "of the envelope")
+	}
+	h.cluster, h.source, h.take = h.compactedKafka([]record{avroRecord("wrong", id, values...)}, schemas...)
+	h.take(0, 1)
+	h.configure(pick(h.Rand, "", ", source: wrong"))
+	h.Must(h.cycle())
+	h.logName = pick(h.Rand, "", ", source: right")
 }
 
 // startSource makes a new source the one to read. It has all records that were sent so far, and its ids begin at a random number.
@@ -126,7 +160,9 @@ func (h *keptRows) startSource() {
 		records[i].value[lastByteOfID] += byte(unused)
 	}
 	h.cluster, h.source, h.take = h.compactedKafka(records, append(make([]string, unused), h.schemas...)...)
+	h.source += h.logName
 	h.take(0, h.sent)
+	h.hasLostRecords = false
 	h.story = append(h.story, fmt.Sprint("a source whose ids are higher by ", unused))
 	h.configure("")
 }
@@ -171,13 +207,20 @@ func (h *keptRows) send(count int) {
 func (h *keptRows) step() {
 	if h.IntN(2) == 0 {
 		h.cluster.Compact()
+		h.hasLostRecords = true
 		h.story = append(h.story, "log compaction")
 	}
 	h.send(pick(h.Rand, 0, 1+h.IntN(6), 1+h.IntN(6)))
 	if h.IntN(3) == 0 {
 		h.removed = max(h.removed, pick(h.Rand, h.read, h.IntN(h.read+1)))
 		h.removeRecordsBefore(h.removed)
+		h.hasLostRecords = true
 		h.story = append(h.story, fmt.Sprint("retention up to ", h.removed))
+	}
+	if !h.hasLostRecords && h.IntN(2) == 0 { // a source to which the topic returns cannot tell it about lost schemas
+		h.killAtMirror()
+		h.sync("resync", keepsRows)
+		return
 	}
 	switch h.IntN(8) {
 	case 0:
@@ -203,6 +246,17 @@ func (h *keptRows) step() {
 		h.toggleDrop("")
 		h.sync("resync", keepsRows)
 	}
+}
+
+// killAtMirror kills a resync from a mirror, and returns to the source.
+func (h *keptRows) killAtMirror() {
+	cluster, source, take := h.cluster, h.source, h.take
+	h.startSource()
+	h.removeRecordsBefore(1)
+	h.toggleDrop("")
+	h.kill("resync", keepsRows)
+	h.cluster, h.source, h.take = cluster, source, take
+	h.toggleDrop("")
 }
 
 func (h *keptRows) toggleDrop(options string) {

@@ -191,3 +191,100 @@ func TestANewSchemaTakesNoPositionThatTheSourceAssigns(t *testing.T) {
 	o := w.outcome("")
 	w.Equal("the log and the doubts", []any{o.log, o.doubts}, []any{`[a={"name":"a"} b={"title":"b"}]`, []manifest.DoubtKind{manifest.DoubtInput}})
 }
+
+func TestAResyncForgetsTheSchemasOfASourceThatWasReplaced(t *testing.T) {
+	staging := []string{rowOfTexts("name"), rowOfTexts("title<name stage=test")}
+	deletes := pipeline.Env{Resync: "t", Missing: resync.Delete}
+	t.Run("Pulsar", func(t *testing.T) {
+		w := newWorld(t, "")
+		w.sendsToPulsar("", []record{avroRecord("s", 1, "S"), avroRecord("s", 2, "S", "test")}, staging...)(0, 2)
+		w.Must(w.cycle())
+		w.sendsToPulsar("", []record{avroRecord("a", 1, "A")}, staging[0])(0, 1)
+		w.Must(w.SyncWith(deletes, "")[0].Err)
+		w.Equal("the rows", w.outcome("").rows, `[a={"name":"A"}]`)
+	})
+	t.Run("files", func(t *testing.T) {
+		w := newWorld(t, "")
+		registry := w.registry(staging...)
+		w.reads("from: 's3://in/staging/'" + registry)
+		w.put("staging/1.ndjson", []byte(`{"key":"s","value":"\u0000\u0000\u0000\u0000\u0002\u0002S\u0002x"}`+"\n"))
+		w.Must(w.cycle())
+		w.reads("from: 's3://in/production/'" + registry)
+		w.put("production/1.ndjson", []byte(`{"key":"a","value":"\u0000\u0000\u0000\u0000\u0001\u0002A"}`+"\n"))
+		w.Must(w.SyncWith(deletes, "")[0].Err)
+		w.Equal("the rows", w.outcome("").rows, `[a={"name":"A"}]`)
+	})
+}
+
+func TestAResyncKeepsTheSchemaIfTheSourceHasOnlyDeletesLeft(t *testing.T) {
+	w := newWorld(t, "")
+	records := []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B"), {[]byte("z"), nil}, avroRecord("c", 1, "C")}
+	take := w.sends("", records, rowOfTexts("name"), rowOfTexts("title<name"))
+	take(0, 3)
+	w.Must(w.cycle())
+	w.removeRecordsBefore(2)
+	w.Must(w.SyncWith(keepsRows, "")[0].Err)
+	take(3, 4)
+	w.Must(w.cycle())
+	w.Equal("the rows", w.outcome("title").rows, "[a=A b=B c=C]")
+}
+
+func TestALostRenameFreesItsNameInAResync(t *testing.T) {
+	w := newWorld(t, "")
+	records := []record{avroRecord("b", 2, "B"), avroRecord("a", 1, "A"), avroRecord("b", 3, "B", "n")}
+	w.sends("", records, rowOfTexts("name"), rowOfTexts("title<name"), rowOfTexts("title<name name=x"))(0, 3)
+	w.Must(w.cycle())
+	w.removeRecordsBefore(1)
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	w.Equal("the rows", w.outcome("").rows, `[a={"title":"A","name":"x"} b={"title":"B","name":"n"}]`)
+	w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), false)
+}
+
+func TestRowsThatCannotFollowASchemaAreADoubtOnlyIfTheyWouldChange(t *testing.T) {
+	other := strings.Replace(rowOfTexts("name"), `"R"`, `"Other"`, 1)
+	value := func(id int) string { return fmt.Sprintf(`"\u0000\u0000\u0000\u0000\u000%d\u0002a"`, id) }
+	for name, c := range map[string]struct {
+		schemas, values []string
+		hasPositions    bool
+		isSuspect       bool
+	}{
+		"a delete before the first schema": {[]string{rowOfTexts("name=x")}, []string{"null", value(1)}, true, false},
+		"a default is removed":             {[]string{rowOfTexts("name=x"), rowOfTexts("name")}, []string{value(1), value(2)}, true, false},
+		"a default is added":               {[]string{rowOfTexts("name"), rowOfTexts("other=x")}, []string{value(1), value(2)}, true, true},
+		"several records":                  {[]string{rowOfTexts("name"), other, rowOfTexts("more")}, []string{value(1), value(2), value(3)}, false, false},
+		"several records and a rename":     {[]string{rowOfTexts("name"), other, rowOfTexts("title<name")}, []string{value(1), value(2), value(3)}, false, true},
+	} {
+		for _, isCut := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", cut: ", isCut), func(t *testing.T) {
+				w := newWorld(t, "")
+				w.reads("from: 's3://in/data/'" + w.registry(c.schemas...))
+				for i, value := range c.values {
+					id := ""
+					if c.hasPositions {
+						id = fmt.Sprintf(`"id":"%d:0",`, i+1)
+					}
+					w.put(fmt.Sprintf("data/%d.ndjson", i), fmt.Appendf(nil, `{%s"key":"%d","value":%s}`+"\n", id, i, value))
+					if isCut || i == len(c.values)-1 {
+						w.Must(w.cycle())
+					}
+				}
+				w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), c.isSuspect)
+			})
+		}
+	}
+}
+
+func TestTheFirstSchemaOfAvroGivesItsDefaultsToTheRowsBeforeItInAnyCut(t *testing.T) {
+	records := []record{{[]byte("a"), append(framed(1), `{"name":"A"}`...)}, avroRecord("b", 2, "B", "USD")}
+	for _, ends := range [][]int{{0, 2}, {0, 1, 2}} {
+		t.Run(fmt.Sprint(ends), func(t *testing.T) {
+			w := newWorld(t, "")
+			take := w.sends("", records, `{"type":"object","properties":{"name":{"type":"string"}}}`, rowOfTexts("name cur=EUR"))
+			for i := range ends[1:] {
+				take(ends[i], ends[i+1])
+				w.Must(w.cycle())
+			}
+			w.Equal("the rows", w.outcome("cur").rows, "[a=EUR b=USD]")
+		})
+	}
+}
