@@ -299,10 +299,13 @@ func (s *source) openOriginal(ctx context.Context, m *manifest.Manifest, r segme
 	if err != nil {
 		return s.failed(err)
 	}
-	if len(aborted) > 0 || needsHeadersWithoutAborts(s.segment, m.Settings, r, since) {
+	if fold.Of(m.Settings).ByEvent() {
+		s.events = &ranks{millis: make([]segments.Millis, s.rows())}
+	}
+	if len(aborted) > 0 || hasSpecialRows(s.segment, r, since) {
 		err = s.scan(ctx, m, aborted, r, since)
-	} else if s.in = s.segment.Info.Counts.Rows(); s.tombstones == nil {
-		s.tombstones, err = s.file.Tombstones(ctx)
+	} else {
+		err = s.takeAllRows(ctx)
 	}
 	if err != nil {
 		return s.failed(err)
@@ -310,27 +313,37 @@ func (s *source) openOriginal(ctx context.Context, m *manifest.Manifest, r segme
 	return nil
 }
 
+// takeAllRows is scan for an original of which each row takes part, and has a key.
+func (s *source) takeAllRows(ctx context.Context) (err error) {
+	s.in = s.segment.Info.Counts.Rows()
+	if s.tombstones == nil {
+		s.tombstones, err = s.file.Tombstones(ctx)
+	}
+	if err != nil || s.events == nil {
+		return err
+	}
+	return s.file.EachEventTime(ctx, func(row uint32, at segments.Null[segments.Millis], nanos int32) {
+		s.events.set(row, fold.RankOf(at, nanos))
+	})
+}
+
 // needsHeaders reports whether the counts of an original do not tell enough of its rows.
 // Most originals lie in the range as a whole, and have only young messages with keys and
 // tombstones, which the key index knows.
 func needsHeaders(s *manifest.Segment, settings manifest.Settings, r segments.Range, since segments.Millis) bool {
-	return s.Info.Counts.InTxn > 0 || needsHeadersWithoutAborts(s, settings, r, since)
+	return s.Info.Counts.InTxn > 0 || fold.Of(settings).ByEvent() || hasSpecialRows(s, r, since)
 }
 
-// needsHeadersWithoutAborts is needsHeaders for an original that has no row of an aborted transaction.
-func needsHeadersWithoutAborts(s *manifest.Segment, settings manifest.Settings, r segments.Range, since segments.Millis) bool {
+// hasSpecialRows reports whether an original may have markers, messages without a key, expired values, or rows outside of a range.
+func hasSpecialRows(s *manifest.Segment, r segments.Range, since segments.Millis) bool {
 	c := s.Info.Counts
-	return fold.Of(settings).ByEvent() || s.Range.Clip(r) != s.Range || s.Info.MinPublish < since ||
-		c.Commits+c.Aborts+c.Keyless > 0
+	return s.Range.Clip(r) != s.Range || s.Info.MinPublish < since || c.Commits+c.Aborts+c.Keyless > 0
 }
 
 // scan reads the header columns of an original, and sorts its rows into the sets.
 func (s *source) scan(ctx context.Context, m *manifest.Manifest, aborted txnfilter.IDs, r segments.Range, since segments.Millis) error {
 	s.tombstones = roaring.New()
 	rule := fold.Of(m.Settings)
-	if rule.ByEvent() {
-		s.events = &ranks{millis: make([]segments.Millis, s.rows())}
-	}
 	var inside []int
 	for b, block := range s.file.Blocks() {
 		if overlaps(block, r) {

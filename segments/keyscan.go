@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
@@ -28,57 +27,16 @@ func (f *File) eachBlock(ctx context.Context, do func(*indexPart)) error {
 	if f.hasher == nil {
 		return fmt.Errorf("read the keys of %s: %w", f.object, errNoHasher)
 	}
-	numbers := make([]int, len(f.blocks))
-	for i := range numbers {
-		numbers[i] = i
-	}
-	each, reads := f.together(numbers, Headers, fetchGap)
-	var memory arena
 	var part indexPart
-	for read, err := range fetchAhead(ctx, f.data, reads) {
+	return f.eachHeaders(ctx, func(block *headBlock, l *loader) error {
+		arrays, err := l.someHeaders(block, columnKind, columnKey)
 		if err != nil {
-			return fmt.Errorf("scan %s: %w", f.object, err)
+			return err
 		}
-		for _, b := range each[0] {
-			block := &f.head.Blocks[b]
-			memory.reset()
-			kinds, keys, err := block.keys(read.at(block.byteRange(Headers)), memory.take)
-			if err != nil {
-				return corruptBlock(f.object, b, err)
-			}
-			part.fill(f.hasher, keyColumnOf(keys), kinds, block.FirstRow)
-			do(&part)
-		}
-		each = each[1:]
-	}
-	return nil
-}
-
-// keys decodes the kinds and the keys in the stored headers of a block.
-func (b *headBlock) keys(stored []byte, allocate func(int64) []byte) (kinds []uint8, keys *array.Binary, err error) {
-	defer recoverAs(&err)
-	if crc := crc32c(stored); crc != b.HeaderCRC {
-		return nil, nil, fmt.Errorf("its CRC-32C is %08x, want %08x", crc, b.HeaderCRC)
-	}
-	m, err := parseMessage(stored[frameBytes:b.Metadata])
-	if err != nil {
-		return nil, nil, err
-	}
-	l := newLoader(m, m.header, stored[b.Metadata:])
-	l.left, l.allocate = b.HeaderDecoded, allocate
-	for i := range columnKind {
-		l.load(&rowColumns()[i], false)
-	}
-	var arrays [2]arrow.Array
-	for i := range arrays {
-		if arrays[i], err = l.column(&rowColumns()[columnKind+i]); err != nil {
-			return nil, nil, err
-		}
-		if arrays[i].Len() != int(b.Rows) {
-			return nil, nil, fmt.Errorf("it has %d rows, want %d", arrays[i].Len(), b.Rows)
-		}
-	}
-	return arrays[0].(*array.Uint8).Values(), arrays[1].(*array.Binary), nil
+		part.fill(f.hasher, keyColumnOf(arrays[columnKey].(*array.Binary)), arrays[columnKind].(*array.Uint8).Values(), block.FirstRow)
+		do(&part)
+		return nil
+	})
 }
 
 // MakePages makes a key index with the pages of a range of digests, for a file whose own has none. It is for WithIndex. It reads the headers of all rows.

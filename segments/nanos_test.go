@@ -38,6 +38,26 @@ func TestASegmentKeepsNanosecondsAmongItsHeaders(t *testing.T) {
 	}
 }
 
+func TestEventTimesCanBeReadAlone(t *testing.T) {
+	coarse := fineRows()[:20]
+	coarse[3].EventTime = Null[Millis]{}
+	for _, rows := range [][]Message{fineRows(), coarse} {
+		for _, layout := range []Layout{LayoutRows, LayoutColumns} {
+			file := store(t, WriterSettings{Compression: CompressionZstd, BatchBytes: 1000, Layout: layout}, rows).open(t)
+			count := 0
+			err := file.EachEventTime(t.Context(), func(row uint32, at Null[Millis], nanos int32) {
+				if want := rows[count]; int(row) != count || at != want.EventTime || nanos != want.EventNanos {
+					t.Errorf("%s: row %d has %v and %d ns, want row %d with %v", layout, row, at, nanos, count, want.Event())
+				}
+				count++
+			})
+			if err != nil || count != len(rows) {
+				t.Errorf("%s: got %d rows and %v, want %d", layout, count, err, len(rows))
+			}
+		}
+	}
+}
+
 func TestArrowReadsTheNanosecondsOfASegment(t *testing.T) {
 	rows := fineRows()
 	for _, compression := range compressions() {
