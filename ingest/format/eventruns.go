@@ -2,7 +2,6 @@ package format
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -73,13 +72,17 @@ func (d *eventBatchDecoder) decodeRuns(chunk rows.LineChunk, decoder *eventDecod
 // findUnsent returns the lines whose rows lack columns. It may miss those that have escapes.
 func findUnsent(text []byte, decoder *eventDecoder) (odd oddRows) {
 	unsent := decoder.unsent
-	if !unsent.hasPiece(text) {
-		return odd
-	}
-	for row, line := range slices.Collect(bytes.Lines(text)) {
-		if unsent.hasPiece(line) && unsent.isWrittenIn(line) && unsent.isWrittenIn(jsonscan.MaskNumbers(rowOfLine(line, decoder.isUnwrapped))) {
+	for row := 0; ; row++ {
+		at := unsent.find(text)
+		if at < 0 {
+			return odd
+		}
+		begin := bytes.LastIndexByte(text[:at], '\n') + 1
+		row += bytes.Count(text[:begin], []byte("\n"))
+		line, rest, _ := bytes.Cut(text[begin:], []byte("\n"))
+		if unsent.isWrittenIn(jsonscan.MaskNumbers(rowOfLine(line, decoder.isUnwrapped))) {
 			odd.add(row, record.UnsentColumns)
 		}
+		text = rest
 	}
-	return odd
 }

@@ -81,48 +81,61 @@ func unsentFor(text string) unsent {
 	return u
 }
 
-// sampledUnsent tells quickly that a text has none of the values. Of a text that has one, the eight bytes at a
-// multiple of step lie within it.
+// sampledUnsent finds the values quickly in a text. Of a text that has one, the eight bytes at a multiple of step lie within it.
 type sampledUnsent struct {
 	unsent
-	step   int             // below 1 if a value is too short
-	pieces [1 << 10]uint64 // a bit for the hash of each piece that can be there
-	exact  map[uint64]bool // these pieces
+	step   int                      // below 1 if a value is too short
+	hashes [1 << 10]uint64          // a bit for the hash of each piece that can be there
+	pieces map[uint64][]unsentPiece // by their eight bytes
+}
+
+// unsentPiece is the place of eight bytes in one of the values.
+type unsentPiece struct {
+	value  []byte
+	offset int
 }
 
 func sampled(u unsent) *sampledUnsent {
 	s := &sampledUnsent{unsent: u, step: len(slices.MinFunc(u, func(a, b []byte) int { return len(a) - len(b) })) - 7}
-	s.exact = make(map[uint64]bool)
+	s.pieces = make(map[uint64][]unsentPiece)
 	for _, value := range u {
 		for i := range s.step {
-			s.exact[binary.LittleEndian.Uint64(value[i:])] = true
-			h := hashOfPiece(value[i:])
-			s.pieces[h/64] |= 1 << (h % 64)
+			word := binary.LittleEndian.Uint64(value[i:])
+			s.pieces[word] = append(s.pieces[word], unsentPiece{value, i})
+			h := hashOfPiece(word)
+			s.hashes[h/64] |= 1 << (h % 64)
 		}
 	}
 	return s
 }
 
-func hashOfPiece(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * 0x9e3779b97f4a7c15 >> 48 }
+func hashOfPiece(word uint64) uint64 { return word * 0x9e3779b97f4a7c15 >> 48 }
 
 // mayBeIn is true if isIn is, and seldom otherwise.
 func (s *sampledUnsent) mayBeIn(text []byte) bool {
-	if s.hasPiece(text) && s.isWrittenIn(text) {
+	if s.step < 1 || s.find(text) >= 0 {
 		return true
 	}
 	// Canonical JSON has other escapes than these two, and another order of the members of a decimal.
-	return s.step < 1 || bytes.IndexByte(text, '\\') >= 0 &&
+	return bytes.IndexByte(text, '\\') >= 0 &&
 		(bytes.Contains(text, []byte(`\u`)) || bytes.Contains(text, []byte(`\/`)) || bytes.Contains(text, []byte(`scale":0}`)))
 }
 
-// hasPiece is true if isWrittenIn is, unless a value is too short to be sampled.
-func (s *sampledUnsent) hasPiece(text []byte) bool {
+// find returns an offset within the first of the values that a text has as they are written. It returns -1 if there is none, or if a
+// value is too short to be sampled.
+func (s *sampledUnsent) find(text []byte) int {
 	for i := 0; s.step > 0 && i+8 <= len(text); i += s.step {
-		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 && s.exact[binary.LittleEndian.Uint64(text[i:])] {
-			return true
+		word := binary.LittleEndian.Uint64(text[i:])
+		if h := hashOfPiece(word); s.hashes[h/64]>>(h%64)&1 == 0 {
+			continue
+		}
+		for _, p := range s.pieces[word] {
+			if i >= p.offset && bytes.HasPrefix(text[i-p.offset:], p.value) {
+				return i
+			}
 		}
 	}
-	return false
+	return -1
 }
 
 // in returns the names of the columns of a row that were not sent, in order.
