@@ -203,3 +203,30 @@ func TestThePrinterKnowsHowLargeItsRowsCanBe(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintPassesOverRowsWithoutAValue(t *testing.T) {
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 4))
+		whole := randomTable(r)
+		if whole == nil {
+			continue
+		}
+		isLeftOut, oneIn := make([]bool, whole.Rows), 2+r.IntN(10)
+		var want []string
+		var sum Checksum
+		for row := range isLeftOut {
+			isLeftOut[row] = r.IntN(oneIn) == 0
+			if !isLeftOut[row] {
+				want = append(want, fmt.Sprint(row, " ", string(whole.Value(row))))
+				sum.Add(whole.Value(row))
+			}
+		}
+		outlines := whole.Outlines()
+		view := outlines.Reshape(func(i int) []byte { return outlines.All[i].JSON }, isLeftOut)
+		var got []string
+		view.Print(func(row int, json []byte) { got = append(got, fmt.Sprint(row, " ", string(json))) })
+		if !slices.Equal(got, want) || view.crc != sum.crc32c() {
+			t.Fatalf("seed %d: got %q, want %q, or another checksum", seed, got, want)
+		}
+	}
+}

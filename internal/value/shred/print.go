@@ -20,9 +20,9 @@ func (b *Batch) Print(do func(row int, value []byte)) {
 	p := newPrinter(b)
 	defer p.release()
 	var ends [groupRows]int
-	for row, left := range p.runs(b) {
-		for left > 0 {
-			rows := min(left, groupRows)
+	for first, count := range p.runsAcross(b, mostPrintedGap) {
+		for row := first; row < first+count; {
+			rows := min(first+count-row, groupRows)
 			for rows > 1 && p.mostBytes(row, rows) > groupBytes {
 				rows /= 2
 			}
@@ -31,17 +31,25 @@ func (b *Batch) Print(do func(row int, value []byte)) {
 			} else {
 				p.printRows(row, ends[:rows])
 			}
-			p.sum.Add(p.text)
-			from := 0
-			for i, end := range ends[:rows] {
-				do(row+i, p.text[from:end:end])
+			from, summed := 0, 0
+			for _, end := range ends[:rows] {
+				if isGap := row > first && p.later[row-first-1] == noShape; isGap {
+					p.sum.Add(p.text[summed:from])
+					summed = end
+				} else {
+					do(row, p.text[from:end:end])
+				}
 				from = end
+				row++
 			}
-			row, left = row+rows, left-rows
+			p.sum.Add(p.text[summed:])
 		}
 	}
 	b.setChecksum(p.sum)
 }
+
+// mostPrintedGap is how many rows without a shape, such as deletes, are printed in vain so that a run goes on. Short runs take twice the time.
+const mostPrintedGap = 3
 
 // PrintSome is Print for those of some rows that have a value, which are in order. It sets no checksum.
 func (b *Batch) PrintSome(rows []int, do func(row int, value []byte)) {
@@ -68,7 +76,10 @@ func (b *Batch) Value(row int) (json []byte) {
 }
 
 // runs yields the first row and the length of each run of rows with one shape. That is in p.shape meanwhile.
-func (p *printer) runs(b *Batch) iter.Seq2[int, int] {
+func (p *printer) runs(b *Batch) iter.Seq2[int, int] { return p.runsAcross(b, 0) }
+
+// runsAcross is runs, but a run also goes on after up to so many rows without a shape. p.later tells which rows these are.
+func (p *printer) runsAcross(b *Batch, mostGap int) iter.Seq2[int, int] {
 	return func(yield func(first, rows int) bool) {
 		shapes := b.shapes
 		for row := 0; row < b.Rows; {
@@ -82,12 +93,27 @@ func (p *printer) runs(b *Batch) iter.Seq2[int, int] {
 			default:
 				shapes = p.setShape(shapes)
 			}
-			same := countSameShapes(shapes)
-			if !yield(row, 1+same) {
+			p.later = shapes[:countRun(shapes, mostGap)]
+			if !yield(row, 1+len(p.later)) {
 				return
 			}
-			row, shapes = row+1+same, shapes[same:]
+			row, shapes = row+1+len(p.later), shapes[len(p.later):]
 		}
+	}
+}
+
+// countRun returns how many shapes continue a run: sameShape, and up to mostGap times noShape before each of these.
+func countRun(shapes []byte, mostGap int) (n int) {
+	for {
+		n += countSameShapes(shapes[n:])
+		next := n
+		for next < min(len(shapes), n+mostGap) && shapes[next] == noShape {
+			next++
+		}
+		if next == len(shapes) || shapes[next] != sameShape {
+			return n
+		}
+		n = next
 	}
 }
 
@@ -116,6 +142,7 @@ func (p *printer) printRows(first int, ends []int) {
 type printer struct {
 	pieces []printedPiece
 	shape  []*printedPiece
+	later  []byte // the shapes of the current run after its first row
 	text   []byte
 	sum    Checksum
 
@@ -161,6 +188,7 @@ func newPrinter(b *Batch) *printer {
 func (p *printer) release() {
 	clear(p.pieces)
 	clear(p.columns[:cap(p.columns)])
+	p.later = nil
 	p.pieces, p.sum = p.pieces[:0], Checksum{pending: p.sum.pending[:0]}
 	if cap(p.text) <= maxReusedBytes {
 		printers.Put(p)
