@@ -69,6 +69,9 @@ type Settings struct {
 	// its place, without a key and a value. source is Source, or for a file of a snapshot NUL and its index.
 	Omit func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
 
+	// OmitsNone reports whether Omit need not be asked for a batch of records. It is for the jobs of this module. Other programs leave it nil.
+	OmitsNone func(ctx context.Context, source string, b *record.ColumnBatch) (bool, error)
+
 	// ResyncOf is for the jobs of this module. It is the version of the topic that a temporary topic stands for. Other programs leave it nil.
 	ResyncOf *manifest.Manifest
 
@@ -323,6 +326,9 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		o.Omit = func(ctx context.Context, rec *format.Record, message int) (bool, error) {
 			return s.Omit(ctx, s.Source, rec, message)
 		}
+	}
+	if s.OmitsNone != nil {
+		o.OmitsNone = func(ctx context.Context, b *record.ColumnBatch) (bool, error) { return s.OmitsNone(ctx, s.Source, b) }
 	}
 	if s.Remember != nil {
 		o.Remember = func(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error) {

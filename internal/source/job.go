@@ -48,10 +48,11 @@ type Env struct {
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error
 
-	// A resync imports into a scratch topic with these. ResyncOf is the version of the real topic, and Omit is
-	// ingest.Settings.Omit. Each may be nil. A source must not acknowledge what a scratch topic has.
+	// A resync imports into a scratch topic with these. ResyncOf is the version of the real topic, and Omit and OmitsNone are
+	// those of ingest.Settings. Each may be nil. A source must not acknowledge what a scratch topic has.
 	ResyncOf  *manifest.Manifest
 	Omit      func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
+	OmitsNone func(ctx context.Context, source string, b *record.ColumnBatch) (bool, error)
 	RejectsOf *RejectsOf
 	Schemas   *SchemaReplay
 

@@ -62,7 +62,7 @@ func (t *Import) way(given format.Settings) reading.Way {
 func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice reading.Choice) (s ingest.Settings, err error) {
 	s = ingest.Settings{
 		Source: t.Source, Writer: t.Env.Writer, Observer: t.NewObserver(), MaxMemory: t.Env.MaxMemory,
-		Doubts: &t.Doubts, Order: &t.order, Omit: t.Env.Omit, ResyncOf: t.Env.ResyncOf, IsSplit: t.order.IsDeferred,
+		Doubts: &t.Doubts, Order: &t.order, Omit: t.Env.Omit, OmitsNone: t.Env.OmitsNone, ResyncOf: t.Env.ResyncOf, IsSplit: t.order.IsDeferred,
 		Paths: t.Env.Paths, ExpectedBytes: max(t.Env.BacklogBytes, t.expectedBytes),
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			if t.isSearching {

@@ -49,7 +49,7 @@ func RunRefusal(s manifest.Settings, o *Options) record.Reason {
 	switch {
 	case s.Layout != segments.LayoutColumns:
 		return record.RowLayout
-	case o.Omit != nil || o.Skip != nil:
+	case (o.Omit != nil && o.OmitsNone == nil) || o.Skip != nil:
 		return record.EachChecked
 	}
 	return ""
@@ -63,6 +63,11 @@ func (a *Appender) admit(ctx context.Context, b *record.ColumnBatch) (record.Rea
 	}
 	if b.IsBareNull != nil && a.settings.Fold == manifest.FoldAll {
 		return record.EventNulls, nil
+	}
+	if a.input.Omit != nil {
+		if omitsNone, err := a.input.OmitsNone(ctx, b); !omitsNone || err != nil {
+			return record.EachChecked, err
+		}
 	}
 	for i := range b.Samples {
 		sample := b.Samples[i]

@@ -154,6 +154,9 @@ type Options struct {
 	// Omit reports whether a message of a record is stored without its key and its contents. The cursor has seen them. It may be nil.
 	Omit func(ctx context.Context, rec *Record, message int) (bool, error)
 
+	// OmitsNone reports whether Omit need not be asked for the records of a batch. If it is nil, a run with Omit admits no batch.
+	OmitsNone func(ctx context.Context, b *record.ColumnBatch) (bool, error)
+
 	// Skip reports whether a record of one message is left out. It is asked again after a rebase, and may be nil.
 	Skip func(ctx context.Context, after *manifest.Manifest, m *segments.Message) (bool, error)
 }

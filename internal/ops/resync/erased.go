@@ -2,10 +2,12 @@ package resync
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -126,6 +128,23 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	return omits, nil
 }
 
+// mayPassBatches reports whether only the place of a message with a key decides what omits does with it.
+func (s *sieve) mayPassBatches() bool {
+	hasRewrittenFile := slices.Contains(slices.Collect(maps.Values(s.gaps.ReadThrough)), 0) // so rewrittenKeys needs each key
+	return s.version.ErasedIn == 0 && s.version.Database() == nil && !hasRewrittenFile
+}
+
+// omitsNone is an ingest.Settings.OmitsNone for files, if mayPassBatches holds. Rows that the topic has read are neither omitted nor tagged.
+func (s *sieve) omitsNone(ctx context.Context, source string, b *record.ColumnBatch) (bool, error) {
+	hasOnlyLines := b.IDs == nil && !b.IsCopy && !b.HasOffsets
+	if !hasOnlyLines || b.Rows.Counts().Keyless > 0 {
+		return false, nil
+	}
+	last := place{source: source, partition: -1, line: b.LastLine()}
+	state, err := s.stateOf(ctx, last, new(format.Record))
+	return !s.isHeldBack(last, state), err
+}
+
 // isUnsure reports whether the scratch topic may lack a row that was not erased.
 func (s *sieve) isUnsure() bool { return s.hasDoubt || len(s.undated) > 0 }
 
@@ -161,17 +180,18 @@ func (s *sieve) tagIfHeldBack(m *segments.Message, at place, state readState) {
 	if !s.isFirst {
 		s.rewritten.add(m.Key, isUnknown)
 	}
-	if isUnknown {
-		return
-	}
-	isNew := state != read
-	if isChanged {
-		isNew = at.line > end
-	}
-	if isNew {
+	if !isUnknown && s.isHeldBack(at, state) {
 		tagHeldBack(m)
 		s.hasHeldBack = true
 	}
+}
+
+// isHeldBack reports whether the topic has never had the message at a place. In a changed file, the end of its old lines must be known.
+func (s *sieve) isHeldBack(at place, state readState) bool {
+	if end, isChanged := s.gaps.ReadThrough[at.source]; isChanged {
+		return at.line > end
+	}
+	return state != read
 }
 
 // isHeld reports whether a message is the one that an erased key holds. Only its event time tells one delete from another.

@@ -373,6 +373,9 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 	if o.Snapshot && base.ErasedIn == 0 { // an export has no records that were held back, so its rows can come in batches
 		s.env.Omit = nil
 	}
+	if !r.match.IsLog && sieve.mayPassBatches() {
+		s.env.OmitsNone = sieve.omitsNone
+	}
 	s.env.RejectsOf = &source.RejectsOf{Topic: r.topic, Env: r.env}
 	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back
 		s.env.RejectsOf.Topic = nil

@@ -104,6 +104,31 @@ func TestAResyncReadsAnExportInBatchesUnlessAKeyWasErased(t *testing.T) {
 	}
 }
 
+func TestAResyncReadsChangesInBatchesUnlessTheyAreHeldBack(t *testing.T) {
+	const count = 20_000
+	rows := func(n int) string {
+		var list []string
+		for id := range count {
+			list = append(list, fmt.Sprint("key-", id, ",", n))
+		}
+		return strings.Join(list, " ")
+	}
+	f := newFolder(t)
+	f.write("1.csv", rows(1))
+	f.add()
+	f.write("1.csv", rows(1)+" "+rows(2))
+	f.write("2.csv", rows(3))
+	match, env := f.match(), f.env()
+	f.topic.Must(drivers.Assign(&match.Options, "delete-when=n=0")) // so the ordinary import adds nothing
+	env.Paths = new(record.Paths)
+	_, err := resync.Run(t.Context(), env, match, f.topic.Topic, resync.Options{})
+	f.topic.Must(err)
+	if inBatches := env.Paths.Counts().InBatches; inBatches < count/2 || inBatches > count {
+		t.Errorf("%d rows came in batches, want most of the %d that the topic had read", inBatches, count)
+	}
+	f.want(readerlib.Raw, rows(1)+" "+rows(2)+" "+rows(3))
+}
+
 // stopped returns a topic whose first file was corrected, so that two later ones wait.
 func stopped(t *testing.T, settings ...string) *folder {
 	f := newFolder(t, settings...)
