@@ -3,6 +3,7 @@ package scaffold
 import (
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"maps"
 	"slices"
 	"strings"
@@ -147,7 +148,7 @@ func (a *advisor) areFullExports() bool {
 		records := slices.Concat(a.sample.Parts[from:to]...)
 		rows := make(map[string][]byte)
 		for _, r := range records {
-			rows[string(r.Key)] = r.Value
+			rows[string(r.Key)] = withoutFolderColumns(r.Value, a.sample.Exports[from])
 		}
 		if len(rows) < max(leastRows, len(records)) || (earlier != nil && (rows[first] == nil || !repeats(earlier, rows))) {
 			return false
@@ -158,6 +159,24 @@ func (a *advisor) areFullExports() bool {
 		earlier, first, from = rows, string(records[0].Key), to
 	}
 	return false
+}
+
+// withoutFolderColumns returns a row of an export without the columns that its folders give it, as dt=2026-03-01 does. They differ in each export.
+func withoutFolderColumns(row []byte, export string) []byte {
+	if !strings.Contains(export, "=") {
+		return row
+	}
+	fields := fieldsOf(row)
+	for folder := range strings.SplitSeq(export, "/") {
+		if name, _, isColumn := strings.Cut(folder, "="); isColumn {
+			delete(fields, name)
+		}
+	}
+	rest, err := json.Marshal(fields, json.Deterministic(true))
+	if fields == nil || err != nil {
+		return row
+	}
+	return rest
 }
 
 // repeats reports whether later has most keys of earlier, and at least half of these with the same row.

@@ -40,6 +40,7 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 			[]string{"customers_2026-03-01.csv", customers, "customers_2026-03-02.csv", customers, "orders_2026-03-01.csv", orders},
 			"from: in/orders_*.csv\n", "customers:3 orders:2",
 		},
+		"exports by dt=DATE": {[]string{"dt=2026-03-01/a.csv", customers, "dt=2026-03-02/a.csv", customers}, "\n    newest: true\n", "in:3"},
 		"parts of one table": {[]string{"north.csv", customers, "south.csv", "id,name,city\n9,Ed,Ulm\n"}, "\n    key: id\n", "in:4"},
 	} {
 		t.Run(name, func(t *testing.T) {
