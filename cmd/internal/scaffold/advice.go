@@ -426,7 +426,7 @@ func (a *advisor) adviseKeyedRows(ctx context.Context) error {
 	if a.mayHaveRows() && a.areFullExports() {
 		a.options = append(a.options, option("newest", "true"))
 		a.note("Each dated file repeats the rows of the one before, so each is a full export. The table follows the newest, and loses the rows that it lacks. " +
-			"If the files have only changes, remove newest.")
+			"If the files have only changes, remove newest. To keep the rows of each day, replace newest and key with `set: {fold: all}`.")
 		return nil
 	}
 	if a.mayHaveRows() {

@@ -161,14 +161,15 @@ func (a *advisor) areFullExports() bool {
 	return false
 }
 
-// withoutFolderColumns returns a row of an export without the columns that its folders give it, as dt=2026-03-01 does. They differ in each export.
+// withoutFolderColumns returns a row of an export without the columns that its dated folders give it, as dt=2026-03-01 does.
 func withoutFolderColumns(row []byte, export string) []byte {
 	if !strings.Contains(export, "=") {
 		return row
 	}
 	fields := fieldsOf(row)
 	for folder := range strings.SplitSeq(export, "/") {
-		if name, _, isColumn := strings.Cut(folder, "="); isColumn {
+		name, value, isColumn := strings.Cut(folder, "=")
+		if isColumn && strings.Trim(value, "0123456789-_T") == "" {
 			delete(fields, name)
 		}
 	}

@@ -41,6 +41,9 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 			"from: in/orders_*.csv\n", "customers:3 orders:2",
 		},
 		"exports by dt=DATE": {[]string{"dt=2026-03-01/a.csv", customers, "dt=2026-03-02/a.csv", customers}, "\n    newest: true\n", "in:3"},
+		"regions with equal rows": {
+			[]string{"r=eu/dt=2026-03-01/a.csv", customers, "r=us/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
+		},
 		"parts of one table": {[]string{"north.csv", customers, "south.csv", "id,name,city\n9,Ed,Ulm\n"}, "\n    key: id\n", "in:4"},
 	} {
 		t.Run(name, func(t *testing.T) {
