@@ -60,7 +60,7 @@ type Env struct {
 	AlsoDrop []string
 
 	// ConfirmUndo is called before the comparison with a database returns the rows of a restore or a manual import to those of the source.
-	// Its error stops the import. It can be nil.
+	// Its error stops the import. It must not wait for a person, because the database holds a snapshot meanwhile. It can be nil.
 	ConfirmUndo func() error
 
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.

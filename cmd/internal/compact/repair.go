@@ -53,10 +53,10 @@ Runs a sync cycle, and then whatever the topic still needs:
 
 On a terminal, it then offers to acknowledge what no step has ended.
 
-It names each step before it begins. It asks before a resync deletes rows, undoes an overwritten
-file or returns to the former source, and before a rebuild ends fold=all. Without a terminal, it
-stops there unless you add --yes. If only a person can help, it says how, and exits with a code
-other than 0. Without a topic, it repairs all of them.`,
+It names each step before it begins. It asks before it undoes a restore or a manual import, before
+a resync deletes rows, undoes an overwritten file or returns to the former source, and before a
+rebuild ends fold=all. Without a terminal, it stops there unless you add --yes. If only a person
+can help, it says how, and exits with a code other than 0. Without a topic, it repairs all of them.`,
 		Run: func(ctx context.Context, s *program.Session) error { return runRepair(ctx, s, format) },
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -60,8 +59,7 @@ type Job struct {
 	// Accept is called with each problem that is left, and that an acknowledgement would end. It reports whether to make that.
 	Accept func(health.Problem) bool
 
-	asking      sync.Mutex       // topics take their turns in a cycle at the same time
-	undoAnswers map[string]error // of confirmUndo, by topic
+	mayUndo map[string]bool // by topic; see errUndoes
 }
 
 // Step is a job that a repair has run, or that a dry run would.
@@ -117,7 +115,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		return err
 	}
 	wasSuspect := j.suspectAmong(ctx, names)
-	j.undoAnswers = make(map[string]error)
+	j.mayUndo = make(map[string]bool)
 	results, err := j.cycle(ctx, func(env *pipeline.Env) { env.Only = only })
 	if err != nil {
 		return err
@@ -135,7 +133,6 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	for _, synced := range results {
 		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Repaired: synced.Repaired, Steps: []Step{}}}
 		r.result.WasSuspect = wasSuspect[synced.Topic]
-		r.isDeclined = j.undoAnswers[synced.Topic] != nil
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
 		if only == "" && errors.As(r.result.Err, new(*resync.Undecided)) {
@@ -179,16 +176,16 @@ func (j *Job) suspectAmong(ctx context.Context, topics []string) map[string]bool
 	return isSuspect
 }
 
-// confirmUndo is pipeline.Env.ConfirmUndo. It asks one question at a time, and only once for each topic.
-func (j *Job) confirmUndo(topic string) error {
-	j.asking.Lock()
-	defer j.asking.Unlock()
-	answer, hasAsked := j.undoAnswers[topic]
-	if !hasAsked {
-		answer = j.Confirm("The repair of " + topic + " returns the rows from a restore or from another import to those of the source.")
-		j.undoAnswers[topic] = answer
+// errUndoes stops the import of a topic whose comparison would undo what a person has changed. The question comes after that cycle, which
+// holds a snapshot and locks in the database.
+var errUndoes = errors.New("a comparison would undo a restore or a manual import")
+
+// checkUndo is pipeline.Env.ConfirmUndo.
+func (j *Job) checkUndo(topic string) error {
+	if j.mayUndo[topic] {
+		return nil
 	}
-	return answer
+	return errUndoes
 }
 
 // ErrOtherProgram says that a sync file belongs to the program for another kind of table.
@@ -221,7 +218,7 @@ func (j *Job) cycle(ctx context.Context, choose func(*pipeline.Env)) ([]pipeline
 		return nil, nil
 	}
 	env := j.Env
-	env.IsByHand, env.ConfirmUndo = true, j.confirmUndo
+	env.IsByHand, env.ConfirmUndo = true, j.checkUndo
 	choose(&env)
 	if env.Resync == "" {
 		env.Missing = ""
@@ -251,6 +248,7 @@ type run struct {
 	hasResyncFailed bool // its error says more than that of another cycle would
 	isReadAnew      bool // a resync with other options has changed rows
 	isDeclined      bool // a question was not answered with yes
+	keepsEdits      bool // that was the question of confirmUndo
 
 	overwritten source.Overwritten // the reason for the resync, or zero
 }
@@ -264,6 +262,9 @@ func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
 		return nil // its source has nothing yet, or fails
 	}
 	if err != nil {
+		return err
+	}
+	if err := r.confirmUndo(ctx); err != nil {
 		return err
 	}
 	if err := r.look(ctx); err != nil {
@@ -392,7 +393,7 @@ func (r *run) resync(ctx context.Context) error {
 		return source.Usagef("--missing needs the source of %s, so name its sync file with --sync", r.m.Name)
 	case !r.hasSource():
 		return nil
-	case r.undoAnswers[r.m.Name] != nil: // a resync would undo the same rows
+	case r.keepsEdits: // a resync would undo the same rows
 		r.planned = append(r.planned, jobreport.Resync)
 		return nil
 	case errors.Is(r.synced.Err, commandline.ErrResync), errors.Is(r.synced.Err, source.ErrReplaced), r.synced.Err != nil && r.Env.Missing != "":
@@ -472,10 +473,27 @@ func (r *run) undoes(counts resync.Result) string {
 // sync runs a cycle for the topic alone, and keeps its result.
 func (r *run) sync(ctx context.Context, choose func(*pipeline.Env)) error {
 	results, err := r.cycle(ctx, choose)
-	if i := slices.IndexFunc(results, func(other pipeline.Result) bool { return other.Topic == r.m.Name }); i >= 0 {
+	if i := slices.IndexFunc(results, func(other pipeline.Result) bool { return other.Topic == r.synced.Topic }); i >= 0 {
 		r.synced = results[i]
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return r.confirmUndo(ctx)
+}
+
+// confirmUndo asks if the last cycle has stopped with errUndoes. After a yes, it runs another one.
+func (r *run) confirmUndo(ctx context.Context) error {
+	name := r.synced.Topic
+	if !errors.Is(r.synced.Err, errUndoes) || r.mayUndo[name] {
+		return nil
+	}
+	if err := r.confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
+		r.synced.Err, r.keepsEdits = resync.Declined(err), true
+		return nil
+	}
+	r.mayUndo[name] = true
+	return r.sync(ctx, func(env *pipeline.Env) { env.Only = name })
 }
 
 func (r *run) types(ctx context.Context) error {
@@ -556,7 +574,7 @@ func (r *run) finish(ctx context.Context) error {
 			}
 		}
 	}
-	if r.hasSource() && !r.hasResyncFailed {
+	if r.hasSource() && !r.hasResyncFailed && !r.keepsEdits {
 		if err := r.sync(ctx, func(env *pipeline.Env) { env.Only = r.m.Name }); err != nil {
 			return err
 		}

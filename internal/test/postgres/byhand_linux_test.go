@@ -31,7 +31,12 @@ func TestCyclesGoOnAfterAManualImportAndARepairAsksBeforeItUndoesThat(t *testing
 	file, env, err := d.Open(pipeline.Env{})
 	d.Must(err)
 	declined := errors.New("no")
-	job := repair.Job{File: file, Env: env, Confirm: func(string) error { return declined }}
+	job := repair.Job{File: file, Env: env}
+	job.Confirm = func(string) error {
+		open := d.db.Query("select count(*) from pg_stat_activity where datname = current_database() and state = 'idle in transaction'")
+		d.Equal("the open transactions during the question", open, "[0]")
+		return declined
+	}
 	var result repair.Result
 	d.Must(job.Run(t.Context(), "public.t", func(r repair.Result) { result = r }))
 	d.Equal("whether the repair was declined", errors.Is(result.Err, declined), true)
