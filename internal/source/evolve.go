@@ -37,6 +37,12 @@ func (g *schemaGuard) chainTo(own *evolution.Schema, last *evolution.Rules) (cha
 	return append(chain, last)
 }
 
+// mayHaveRows reports whether any value has come before the next record, in a version or among the rows that are not committed yet.
+func (g *schemaGuard) mayHaveRows(m *manifest.Manifest) bool {
+	stored := m.OriginalTotals().Counts.Messages + m.CompactedTotals().Counts.Messages
+	return g.into.Saved.Schema != nil || g.into.hasPlainValues || stored > 0
+}
+
 // changesRows reports whether a schema that follows the newest one may read some rows of a version otherwise.
 func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) bool {
 	newest, rules := g.into.Saved.Schema, own.Rules.Effective()
@@ -44,9 +50,8 @@ func (g *schemaGuard) changesRows(m *manifest.Manifest, own *evolution.Schema) b
 		return false // only the columns to drop differ, and a killed job may have begun with the next schema
 	}
 	hasNewRules := rules != nil && (newest == nil || !rules.Equal(newest.Rules.Effective()))
-	mayHaveRows := newest != nil || !m.Last.IsNone() || g.hasOtherRows
 	hasSkipped := len(g.skippedBefore(own)) > 0
-	return (hasNewRules || hasSkipped) && mayHaveRows && !m.IsEventTable() && !mapping.HasFact(g.into.Saved.Findings(), mapping.SeveralRecords)
+	return (hasNewRules || hasSkipped) && g.mayHaveRows(m) && !m.IsEventTable() && !mapping.HasFact(g.into.Saved.Findings(), mapping.SeveralRecords)
 }
 
 // changeRows appends the rows of a version that a newer schema reads otherwise. types are those of its records. It returns the position

@@ -40,7 +40,8 @@ type Import struct {
 	binding *bindingChange
 	order   order.Checker
 
-	schemaOrigin string // see Match.SchemaOrigin
+	schemaOrigin   string // see Match.SchemaOrigin
+	hasPlainValues bool   // a value that is not Avro has passed a schemaGuard, and may not be committed yet
 
 	hasDoubted  bool // the import has raised a doubt
 	isSearching bool // see dropsearch.go

@@ -2,10 +2,8 @@ package source
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -18,6 +16,8 @@ type SchemaReplay struct {
 	known *evolution.Schema // the newest one of the real topic, or nil
 	read  []typedSchema     // that have become the newest of the scratch topic, in order, until ApplyRead takes them
 	last  uint32            // the digest of the schema that it has taken last
+
+	isContradicted bool
 }
 
 type typedSchema struct {
@@ -25,10 +25,9 @@ type typedSchema struct {
 	types  declared.Type // of its records
 }
 
-// SchemaOriginOf returns the evolution.Schema.Origin of the schemas that some options read at a Match.Place.
-func SchemaOriginOf(place string, o *Options) string {
-	return shortDigest(fmt.Sprintln(place, o.Source, reading.WithoutSecrets(o.Registry)))
-}
+// SchemaOriginOf returns the evolution.Schema.Origin of the schemas that some options read at a Match.Place. The address of the registry
+// does not count: the records have the ids, so these stay when a registry moves.
+func SchemaOriginOf(place string, o *Options) string { return shortDigest(place + o.Source) }
 
 // NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it.
 func NewSchemaReplay(known *evolution.Schema) *SchemaReplay {
@@ -40,6 +39,22 @@ func NewSchemaReplay(known *evolution.Schema) *SchemaReplay {
 
 // HasKnown reports whether the scratch topic can use the schemas of the real one. r may be nil.
 func (r *SchemaReplay) HasKnown() bool { return r != nil && r.known != nil }
+
+// IsContradicted reports whether the source has had another schema under the id of the real topic's newest one, as after a wrong registry.
+func (r *SchemaReplay) IsContradicted() bool { return r.isContradicted }
+
+// relate gives the schema of a record what the real topic knows of its past, which the source may have lost. newest is that of the
+// scratch topic, or nil. r may be nil.
+func (r *SchemaReplay) relate(own, newest *evolution.Schema) {
+	if !r.HasKnown() {
+		return
+	}
+	r.isContradicted = r.isContradicted || (own.ID == r.known.ID && own.Digest != r.known.Digest)
+	if own.IsLike(r.known) {
+		own.AddNamesOf(r.known)
+		own.Renames = r.known.RenamesBetween(newest, own)
+	}
+}
 
 // add takes a schema that becomes the newest of the scratch topic. r and types may be nil.
 func (r *SchemaReplay) add(s *evolution.Schema, types *declared.Type) {

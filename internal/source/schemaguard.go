@@ -53,8 +53,6 @@ type schemaGuard struct {
 	dropper  *mapping.Dropper // removes what a default would bring back, such as a field in one key of a map
 
 	rules map[*evolution.Schema]*reader // for the records of each schema that has passed
-
-	hasOtherRows bool // a value that is not Avro has passed, and may not be committed yet
 }
 
 func newSchemaGuard(into *Import, s ingest.Settings) *schemaGuard {
@@ -70,7 +68,7 @@ type reader struct {
 
 func (g *schemaGuard) Knows(rec *format.Record) bool {
 	own := record.NotesOf(rec).Schema
-	g.hasOtherRows = g.hasOtherRows || (own == nil && hasValue(rec))
+	g.into.hasPlainValues = g.into.hasPlainValues || (own == nil && hasValue(rec))
 	if own == nil || !g.hasRow(rec) || g.into.isSearching {
 		return true
 	}
@@ -114,10 +112,7 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	}
 	own.Restrict(stored)
 	own.Origin = g.into.schemaOrigin
-	if replay := g.into.Env.Schemas; replay.HasKnown() && own.IsLike(replay.known) {
-		own.AddNamesOf(replay.known) // the source may have lost the schema that links two of them
-		own.Renames = g.skippedBefore(&own)
-	}
+	g.into.Env.Schemas.relate(&own, g.into.Saved.Schema)
 	return &own
 }
 
@@ -159,10 +154,10 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 	return true, nil
 }
 
-// doubtUnchangedRows raises a doubt if the rows of earlier schemas would have to change for a new one, which is impossible for some reason.
+// doubtUnchangedRows raises a doubt if the earlier rows would have to change for a new schema, which is impossible for some reason.
 func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) {
-	newest := g.into.Saved.Schema
-	if newest == nil || m.IsEventTable() || !own.Rules.AddsTo(newest.Rules) {
+	earlier := cmp.Or(g.into.Saved.Schema, new(evolution.Schema))
+	if !g.mayHaveRows(m) || m.IsEventTable() || !own.Rules.AddsTo(earlier.Rules) {
 		return
 	}
 	g.into.Doubts.Raise(manifest.DoubtInput,

@@ -201,7 +201,7 @@ func (m Memory) with(w Way) Memory {
 	if w.isPlain() && (!w.isLog() || m.Late && len(m.Ways) == 0) {
 		return m // of an older topic the flags may have been forgotten this time
 	}
-	w.Registry = WithoutSecrets(w.Registry)
+	w.Registry = withoutSecrets(w.Registry)
 	if w.Schema != "" {
 		w.Schema, _ = filepath.Abs(w.Schema)
 	}
@@ -241,8 +241,7 @@ func without(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return slices.Contains(b, name) })
 }
 
-// WithoutSecrets returns some addresses, which commas separate, without their logins and queries.
-func WithoutSecrets(addresses string) string {
+func withoutSecrets(addresses string) string {
 	list := strings.Split(addresses, ",")
 	for i, address := range list {
 		u, err := url.Parse(address)
@@ -355,7 +354,7 @@ func (w Way) Spell(s option.Style) string {
 	add("event-time", w.EventTime)
 	add("delete-when", w.DeleteWhen...)
 	add("schema", w.Schema)
-	add("registry", WithoutSecrets(w.Registry))
+	add("registry", withoutSecrets(w.Registry))
 	if w.Unwrapped {
 		flags = append(flags, s.Option("unwrapped", "true"))
 	}

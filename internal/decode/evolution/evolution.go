@@ -22,8 +22,8 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry or its Pulsar topic, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
-	// Origin identifies the source that has shown this schema and all that it has replaced, with the registry that has given them their
-	// ids. It is empty if these were several sources, or if no sync has read one of the schemas.
+	// Origin identifies the source that has shown this schema and all that it has replaced. Another source may have other schemas, and
+	// other ids. It is empty if there were several sources, or if no sync has read one of the schemas.
 	Origin string `json:"origin,omitempty"`
 
 	// Digest covers the name, the types and the rules. It is the same in any registry, and whichever fields are dropped.

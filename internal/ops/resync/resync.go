@@ -139,7 +139,7 @@ type run struct {
 	// followsResync says that the topic has the doubt of an earlier resync. Once mayHaveEvolved is set, this run may have raised it.
 	followsResync, mayHaveEvolved bool
 
-	hasOtherSchemaIDs bool // the source may have been created again, and so may number its schemas otherwise
+	hasOtherSchemaIDs bool // the source may number its schemas otherwise than the topic remembers
 
 	// evolved is the last position of the topic after it has followed newer schemas; see schemas.go.
 	evolved segments.Null[segments.Position]
@@ -243,7 +243,7 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err := p.inspect(ctx); err != nil {
 		return err
 	}
-	if p.mayBeRecreated && r.scratch.env.Schemas.HasKnown() { // only reading the source has shown that
+	if schemas := r.scratch.env.Schemas; schemas.HasKnown() && (p.mayBeRecreated || schemas.IsContradicted()) { // only reading the source has shown that
 		r.close()
 		r.hasOtherSchemaIDs = true
 		return r.reconcile(ctx)

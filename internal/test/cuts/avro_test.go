@@ -88,6 +88,47 @@ func avroVersions(r *rand.Rand) input {
 	}
 }
 
+// avroAmongJSON has one producer that uses JSON Schema, and others with versions of an Avro schema. Each new version changes all rows
+// before it. If the source assigns the positions, no row changes, and that is a doubt.
+func avroAmongJSON(r *rand.Rand) input {
+	const jsonID = 4
+	schemas := append(slices.Clone(orderSchemas), `{"type":"object","properties":{"name":{"type":"string"}}}`)
+	carrierKind := pick(r, "Kafka", "files", "one file", "positions")
+	var records []record
+	var lines []string
+	for n := range 8 {
+		id, name := pick(r, jsonID, jsonID, 1+r.IntN(3)), fmt.Sprint("n", n)
+		value := map[int][]byte{
+			1: framed(1, name), 2: framed(2, name, "USD"), 3: framed(3, name, "USD"), jsonID: fmt.Appendf(framed(jsonID), `{"name":%q}`, name),
+		}[id]
+		if r.IntN(5) == 0 {
+			value = nil
+		}
+		key := fmt.Sprint("k", r.IntN(4))
+		line := map[string]any{"key": key, "value": nil}
+		if value != nil {
+			line["value"] = string(value)
+		}
+		if carrierKind == "positions" {
+			line["id"] = fmt.Sprint(n+1, ":0")
+		}
+		text, _ := json.Marshal(line)
+		records, lines = append(records, record{[]byte(key), value}), append(lines, string(text))
+	}
+	in := input{steps: len(records), story: append(lines, carrierKind), isFaultless: carrierKind != "positions"}
+	in.start = func(w *world) (string, func(from, to int)) {
+		switch registry := w.registry(schemas...); carrierKind {
+		case "Kafka":
+			return inKafka(registry, records)(w)
+		case "one file":
+			return inOneFile(".ndjson", registry, linesOf("", lines))(w)
+		default:
+			return inFiles(".ndjson", registry, linesOf("", lines))(w)
+		}
+	}
+	return in
+}
+
 type avroField struct {
 	Name    string   `json:"name"`
 	Type    string   `json:"type"`

@@ -93,7 +93,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	for name, generate := range map[string]func(*rand.Rand) input{
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
 		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "segments": parallelLoads, "Avro": avroVersions, "aliases": avroRenames,
-		"transactions": transactionalEvents, "copies": transactionalCopies, "times": partlyTimedEvents,
+		"transactions": transactionalEvents, "copies": transactionalCopies, "times": partlyTimedEvents, "mixed": avroAmongJSON,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

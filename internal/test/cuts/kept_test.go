@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,15 +58,13 @@ const inventedSecret = "invented" // its default, which no row may get
 
 func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
 	t.Parallel()
-	test := func(t *testing.T, r *rand.Rand) {
+	forSeeds(t, tier.Rounds(t, 5, 50, 500), func(t *testing.T, r *rand.Rand) {
 		h := drawKeptRows(&world{pipelinetest.NewWorld(t, ""), r})
 		h.begin()
 		for h.sent < len(h.ids) {
 			h.step()
 		}
-	}
-	forSeeds(t, tier.Rounds(t, 5, 50, 500), test)
-	withSeed(t, 59, test) // rare: a field gets its first name back in a schema that the source has lost
+	})
 }
 
 func drawKeptRows(w *world) *keptRows {
@@ -217,6 +216,9 @@ func (h *keptRows) step() {
 		h.hasLostRecords = true
 		h.story = append(h.story, fmt.Sprint("retention up to ", h.removed))
 	}
+	if h.IntN(4) == 0 {
+		h.respellRegistry()
+	}
 	if !h.hasLostRecords && h.IntN(2) == 0 { // a source to which the topic returns cannot tell it about lost schemas
 		h.killAtMirror()
 		h.sync("resync", keepsRows)
@@ -247,6 +249,14 @@ func (h *keptRows) step() {
 		h.sync("resync", keepsRows)
 	}
 }
+
+// respellRegistry adds a slash to the address of the registry.
+func (h *keptRows) respellRegistry() {
+	h.source = registryPort.ReplaceAllString(h.source, "${1}/'")
+	h.configure("")
+}
+
+var registryPort = regexp.MustCompile(`(registry: 'http://[^/']+)'`)
 
 // killAtMirror kills a resync from a mirror, and returns to the source.
 func (h *keptRows) killAtMirror() {

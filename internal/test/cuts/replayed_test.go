@@ -274,17 +274,66 @@ func TestRowsThatCannotFollowASchemaAreADoubtOnlyIfTheyWouldChange(t *testing.T)
 	}
 }
 
-func TestTheFirstSchemaOfAvroGivesItsDefaultsToTheRowsBeforeItInAnyCut(t *testing.T) {
-	records := []record{{[]byte("a"), append(framed(1), `{"name":"A"}`...)}, avroRecord("b", 2, "B", "USD")}
-	for _, ends := range [][]int{{0, 2}, {0, 1, 2}} {
-		t.Run(fmt.Sprint(ends), func(t *testing.T) {
+func TestTheFirstSchemaOfAvroChangesOrDoubtsTheRowsBeforeItInAnyCut(t *testing.T) {
+	lines := []string{`"key":"a","value":"\u0000\u0000\u0000\u0000\u0001{\"name\":\"A\"}"}`, `"key":"b","value":"\u0000\u0000\u0000\u0000\u0002\u0002B\u0002x"}`}
+	for _, cut := range []string{"one file", "two files", "two cycles"} {
+		for _, hasPositions := range []bool{false, true} {
+			t.Run(fmt.Sprint(cut, ", with positions: ", hasPositions), func(t *testing.T) {
+				w := newWorld(t, "")
+				w.reads("from: 's3://in/data/'" + w.registry(`{"type":"object","properties":{"name":{"type":"string"}}}`, rowOfTexts("name cur=EUR")))
+				texts, want := []string{"{" + lines[0] + "\n", "{" + lines[1] + "\n"}, "[a=EUR b=x]"
+				if hasPositions {
+					texts, want = []string{`{"id":"1:0",` + lines[0] + "\n", `{"id":"2:0",` + lines[1] + "\n"}, "[a= b=x]"
+				}
+				if cut == "one file" {
+					texts = []string{texts[0] + texts[1]}
+				}
+				for i, text := range texts {
+					w.put(fmt.Sprintf("data/%d.ndjson", i), []byte(text))
+					if cut == "two cycles" || i == len(texts)-1 {
+						w.Must(w.cycle())
+					}
+				}
+				w.Equal("the rows", w.outcome("cur").rows, want)
+				w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), hasPositions)
+			})
+		}
+	}
+}
+
+func TestAResyncTrustsAnotherRegistryIfItHasTheSameSchemas(t *testing.T) {
+	schemas := []string{rowOfTexts("name"), rowOfTexts("title<name"), rowOfTexts("label<title")}
+	records := []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B"), avroRecord("b", 3, "B"), avroRecord("c", 3, "C")}
+	for name, c := range map[string]struct {
+		schemas []string
+		want    string
+	}{
+		"it has moved":        {schemas, `a={"label":"A"}`},
+		"the first was wrong": {[]string{rowOfTexts("name"), "", rowOfTexts("other")}, `a={"name":"A"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "")
-			take := w.sends("", records, `{"type":"object","properties":{"name":{"type":"string"}}}`, rowOfTexts("name cur=EUR"))
-			for i := range ends[1:] {
-				take(ends[i], ends[i+1])
-				w.Must(w.cycle())
-			}
-			w.Equal("the rows", w.outcome("cur").rows, "[a=EUR b=USD]")
+			cluster, from, take := w.compactedKafka(records, schemas...)
+			w.reads(from)
+			take(0, len(records))
+			w.Must(w.cycle())
+			cluster.Compact()
+			broker, _, _ := strings.Cut(from, ", registry")
+			w.reads(broker + w.registry(c.schemas...))
+			w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+			w.Equal("the first row", w.outcome("").rows[0], c.want)
 		})
 	}
+}
+
+func TestAResyncKnowsThatALostSchemaHasGivenAFieldItsFirstNameBack(t *testing.T) {
+	w := newWorld(t, "")
+	records := []record{avroRecord("x", 1, "X"), avroRecord("y", 2, "Y"), avroRecord("z", 3, "Z"), avroRecord("z", 4, "Z"), avroRecord("w", 4, "W")}
+	cluster, from, take := w.compactedKafka(records, rowOfTexts("a"), rowOfTexts("b<a"), rowOfTexts("a<b"), rowOfTexts("a"))
+	w.reads(from)
+	take(0, len(records))
+	w.Must(w.cycle())
+	cluster.Compact()
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	w.Equal("the rows", w.outcome("a").rows, "[w=W x=X y=Y z=Z]")
 }
