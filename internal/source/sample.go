@@ -27,6 +27,7 @@ type Sample struct {
 	IsJSON    bool              // the last file has JSON lines
 	IsCSV     bool              // the last file has that format
 	IsOfDMS   bool              // the files have the names that AWS DMS gives them. The parts are then those of the full load, if that has records
+	DateNames []string          // of the columns that the dated folders give their rows, as dt=2026-03-01 does
 	Exports   []string          // for each part, the dated file or folder that it belongs to; nil unless all have one
 	Warnings  []string          // that an import would give; they quote no data
 

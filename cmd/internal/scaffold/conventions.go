@@ -148,7 +148,7 @@ func (a *advisor) areFullExports() bool {
 		records := slices.Concat(a.sample.Parts[from:to]...)
 		rows := make(map[string][]byte)
 		for _, r := range records {
-			rows[string(r.Key)] = withoutFolderColumns(r.Value, a.sample.Exports[from])
+			rows[string(r.Key)] = withoutMembers(r.Value, a.sample.DateNames) // these differ in each export
 		}
 		if len(rows) < max(leastRows, len(records)) || (earlier != nil && (rows[first] == nil || !repeats(earlier, rows))) {
 			return false
@@ -161,17 +161,14 @@ func (a *advisor) areFullExports() bool {
 	return false
 }
 
-// withoutFolderColumns returns a row of an export without the columns that its dated folders give it, as dt=2026-03-01 does.
-func withoutFolderColumns(row []byte, export string) []byte {
-	if !strings.Contains(export, "=") {
+// withoutMembers returns a row without some members, in a form that is only for comparisons.
+func withoutMembers(row []byte, names []string) []byte {
+	if len(names) == 0 {
 		return row
 	}
 	fields := fieldsOf(row)
-	for folder := range strings.SplitSeq(export, "/") {
-		name, value, isColumn := strings.Cut(folder, "=")
-		if isColumn && strings.Trim(value, "0123456789-_T") == "" {
-			delete(fields, name)
-		}
+	for _, name := range names {
+		delete(fields, name)
 	}
 	rest, err := json.Marshal(fields, json.Deterministic(true))
 	if fields == nil || err != nil {

@@ -42,7 +42,13 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		},
 		"exports by dt=DATE": {[]string{"dt=2026-03-01/a.csv", customers, "dt=2026-03-02/a.csv", customers}, "\n    newest: true\n", "in:3"},
 		"regions with equal rows": {
-			[]string{"r=eu/dt=2026-03-01/a.csv", customers, "r=us/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
+			[]string{"r=1/dt=2026-03-01/a.csv", customers, "r=2/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
+		},
+		"exports by their times": {
+			[]string{"ts=20260301T020000Z/a.csv", customers, "ts=20260302T020000Z/a.csv", customers}, "\n    newest: true\n", "in:3",
+		},
+		"exports by month and day": {
+			[]string{"year=2026/month=02/day=28/a.csv", customers, "year=2026/month=03/day=01/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},
 		"parts of one table": {[]string{"north.csv", customers, "south.csv", "id,name,city\n9,Ed,Ulm\n"}, "\n    key: id\n", "in:4"},
 	} {

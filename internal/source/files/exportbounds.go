@@ -54,6 +54,11 @@ func elementsOf(name string) []string {
 	return slices.DeleteFunc(strings.SplitAfter(name, "/"), func(element string) bool { return element == "" })
 }
 
+// hasDate reports whether a path has a date, or a part of one.
+func hasDate(name string) bool {
+	return datePart().MatchString(name) || isoDate().MatchString(name) || yearLastDate().MatchString(name)
+}
+
 // boundsOf returns the bounds of a path below the folder that was named.
 func boundsOf(name string) exportBounds {
 	start := 0
@@ -65,8 +70,7 @@ func boundsOf(name string) exportBounds {
 	for _, element := range elementsOf(name[start:]) {
 		end += len(element)
 		text, _ := cutRandomID(element)
-		hasDate := datePart().MatchString(text) || isoDate().MatchString(text) || yearLastDate().MatchString(text)
-		isAfterDate = hasDate || (isAfterDate && bareNumber().MatchString(text))
+		isAfterDate = hasDate(text) || (isAfterDate && bareNumber().MatchString(text))
 		if isAfterDate {
 			b.byDate = name[:end]
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -61,12 +62,16 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	}
 	for _, f := range picked {
 		export := boundsOf(f.ID[len(routeOf(f).root):]).byDate
-		isDated := datePart().MatchString(export) || isoDate().MatchString(export) || yearLastDate().MatchString(export)
-		if !isDated {
+		if !hasDate(export) {
 			sample.Exports = nil
 			break
 		}
 		sample.Exports = append(sample.Exports, export)
+		for _, folder := range elementsOf(export) {
+			if name, _, isColumn := strings.Cut(folder, "="); isColumn && hasDate(folder) && !slices.Contains(sample.DateNames, name) {
+				sample.DateNames = append(sample.DateNames, name)
+			}
+		}
 	}
 	return sample, nil
 }
