@@ -1,6 +1,7 @@
 // Package repair is "compact repair". It chooses among the jobs that make a topic healthy again:
 //
 //	cycle        a failure may have ended, and a cycle shows the error of one that has not
+//	compare      the cycle has stopped before a comparison that undoes a restore or a manual import
 //	index        key indexes are missing or may be damaged
 //	rebuild      the table of doubts names it: the fold or the order has changed
 //	resync       the table of doubts names it, or the error of the cycle is a commandline.ErrResync
@@ -64,7 +65,7 @@ type Job struct {
 
 // Step is a job that a repair has run, or that a dry run would.
 type Step struct {
-	Action string         `json:"action"` // index, rebuild, resync, types, table or acknowledge; in a dry run also set
+	Action string         `json:"action"` // compare, index, rebuild, resync, types, table or acknowledge; in a dry run also set
 	Text   string         `json:"text"`   // what it does and why, for people
 	Resync *resync.Result `json:"resync,omitempty"`
 }
@@ -411,6 +412,7 @@ func (r *run) resync(ctx context.Context) error {
 	r.planned = append(r.planned, jobreport.Resync)
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
 	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""
+	step := len(r.result.Steps)
 	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
 	if errors.Is(r.synced.Err, source.ErrReplaced) && !r.Env.DryRun {
 		question := fmt.Sprintf("Another source has filled %s since %s did. The resync returns to %[2]s, and any sync of the other source then fails.", r.m.Name, r.synced.Source)
@@ -434,7 +436,7 @@ func (r *run) resync(ctx context.Context) error {
 	if errors.Is(r.synced.Err, resync.ErrRefused) {
 		r.synced.Resync = nil // it has only counted
 	}
-	r.result.Steps[len(r.result.Steps)-1].Resync = r.synced.Resync
+	r.result.Steps[step].Resync = r.synced.Resync
 	r.hasResyncFailed = r.synced.Err != nil
 	r.isReadAnew = hasOtherOptions && !r.Env.DryRun && r.synced.Resync != nil && r.synced.Resync.Changed > 0
 	return err
@@ -488,12 +490,16 @@ func (r *run) confirmUndo(ctx context.Context) error {
 	if !errors.Is(r.synced.Err, errUndoes) || r.mayUndo[name] {
 		return nil
 	}
+	r.begin("compare", "compare the rows with the database, which undoes a restore or a manual import")
 	if err := r.confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
 		r.synced.Err, r.keepsEdits = resync.Declined(err), true
 		return nil
 	}
 	r.mayUndo[name] = true
-	return r.sync(ctx, func(env *pipeline.Env) { env.Only = name })
+	resynced := r.synced.Resync
+	err := r.sync(ctx, func(env *pipeline.Env) { env.Only = name })
+	r.synced.Resync = resynced
+	return err
 }
 
 func (r *run) types(ctx context.Context) error {

@@ -65,10 +65,15 @@ const lastMessage = fold.Rule(0)
 // NewSorter returns a sorter for the memory of the import.
 func (w *Writer) NewSorter() *spill.Sorter { return reconcile.NewSorter(w.To.Env.MaxMemory) }
 
-// BeginComparison belongs before any step that makes the stored rows those of a scan. It asks if that undoes what a person has changed.
+// IsEdited reports whether a version has rows of a restore or a manual import. Release 0.5.0 has stored only the doubt.
+func IsEdited(m *manifest.Manifest) bool {
+	return m.EditedIn != 0 || m.HasDoubt(manifest.DoubtRestored)
+}
+
+// BeginComparison belongs before the first commit of an import that makes the stored rows those of a scan. It returns an error if that
+// would undo what a person has changed, and has no consent.
 func (w *Writer) BeginComparison() error {
-	isEdited := w.Start.EditedIn != 0 || w.Start.HasDoubt(manifest.DoubtRestored) // release 0.5.0 has stored only the doubt
-	if confirm := w.To.Env.ConfirmUndo; isEdited && confirm != nil {
+	if confirm := w.To.Env.ConfirmUndo; confirm != nil && IsEdited(w.Start) {
 		return confirm()
 	}
 	return nil

@@ -304,9 +304,6 @@ func (c *copier) sweep(ctx context.Context) error {
 
 // find notes the differing rows of a range, and deletes the stale ones.
 func (c *comparison) find(ctx context.Context, rows keyRange) error {
-	if err := c.BeginComparison(); err != nil {
-		return err
-	}
 	open, err := c.OpenErasures(ctx)
 	if err != nil {
 		return err

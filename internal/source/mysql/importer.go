@@ -108,6 +108,11 @@ func (r *importer) addAll(ctx context.Context) error {
 	if job.isActive && r.feed.snapshotErr != nil {
 		return r.feed.snapshotErr
 	}
+	if job.Compares || job.Sweeps {
+		if err := r.BeginComparison(); err != nil {
+			return err
+		}
+	}
 	r.raiseDoubts()
 	canScan := r.hasSnapshot() && (r.plan.jumps || r.plan.resumes || r.feed.snapshot.lower.HasAll(r.cursor.read()))
 	if err := r.addLane(ctx, job.isActive); err != nil {

@@ -158,7 +158,7 @@ var contract = map[string]func(*world){
 		w.same("the topic after a no", w.inTopic("t"), edited)
 		result, questions = w.repair("t", nil)
 		w.Must(result.Err)
-		w.Equal("the questions", questions, 1)
+		w.Equal("the questions, the steps and the last edit", []any{questions, len(result.Steps), w.Latest("t").EditedIn}, []any{1, 1, 0})
 		w.same("the topic after a yes", w.inTopic("t"), w.rows("t"))
 	},
 	"a backfill equals the table, which changes meanwhile": func(w *world) {

@@ -31,7 +31,7 @@ func TestCyclesGoOnAfterAManualImportAndARepairAsksBeforeItUndoesThat(t *testing
 	file, env, err := d.Open(pipeline.Env{})
 	d.Must(err)
 	declined := errors.New("no")
-	job := repair.Job{File: file, Env: env}
+	job := repair.Job{File: file, Env: env, Announce: func(string, repair.Step) {}}
 	job.Confirm = func(string) error {
 		open := d.db.Query("select count(*) from pg_stat_activity where datname = current_database() and state = 'idle in transaction'")
 		d.Equal("the open transactions during the question", open, "[0]")

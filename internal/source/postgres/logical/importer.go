@@ -81,6 +81,11 @@ func (r *importer) addAll(ctx context.Context) error {
 	if r.needsSnapshot(&r.plan) && r.feed.SnapshotErr != nil {
 		return r.feed.SnapshotErr
 	}
+	if r.Cursor.Copy.Compares && !r.plan.retires {
+		if err := r.BeginComparison(); err != nil {
+			return err
+		}
+	}
 	r.raiseDoubts()
 	r.WarnOfNotes()
 	if r.plan.retires {
@@ -113,7 +118,9 @@ func (r *importer) Mark() {
 }
 
 func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
-	return r.SaveMark(to, r.plan.ComparesAll && r.State.HasLostValue, r.needsSnapshot(&r.plan))
+	replacesAllRows := r.plan.Next.Copy.Compares && !r.plan.retires && len(r.Definition.Unpublished) == 0 && !r.State.KeepsFirst
+	undoesEdits := replacesAllRows && database.IsEdited(r.Start)
+	return r.SaveMark(to, r.plan.ComparesAll && (r.State.HasLostValue || undoesEdits), r.needsSnapshot(&r.plan))
 }
 
 func (r *importer) Committed(ctx context.Context) {
