@@ -156,6 +156,25 @@ func (d *Decoder) Meaning(types *declared.Type) (_ *evolution.Schema, isReshaped
 	return nil, isReshaped
 }
 
+// Contradicts reports whether the decoder has a registry that lacks a schema of Avro, or has another one under its id. It is for the
+// packages of this module.
+func (d *Decoder) Contradicts(s *evolution.Schema) (bool, error) {
+	if d == nil || d.file != nil || s.ID == 0 {
+		return false, nil
+	}
+	found, err := d.schema(schemaID{number: s.ID}, true)
+	if err != nil && !errors.Is(err, ErrData) && !errors.Is(err, errUnreadable) {
+		return false, err
+	}
+	avro, isAvro := found.(*avroDecoder)
+	if err != nil || !isAvro {
+		return true, nil
+	}
+	registered, _ := d.Meaning(&avro.types)
+	registered.SetDigest(avro.types)
+	return registered.Digest != s.Digest, nil
+}
+
 // schema returns a schema of the registry, which it asks once.
 func (d *Decoder) schema(id schemaID, mayAsk bool) (decoder, error) {
 	d.mu.Lock()

@@ -16,8 +16,6 @@ type SchemaReplay struct {
 	known *evolution.Schema // the newest one of the real topic, or nil
 	read  []typedSchema     // that have become the newest of the scratch topic, in order, until ApplyRead takes them
 	last  uint32            // the digest of the schema that it has taken last
-
-	isContradicted bool
 }
 
 type typedSchema struct {
@@ -26,31 +24,32 @@ type typedSchema struct {
 }
 
 // SchemaOriginOf returns the evolution.Schema.Origin of the schemas that some options read at a Match.Place. The address of the registry
-// does not count: the records have the ids, so these stay when a registry moves.
+// does not count, because a registry can move. Its schemas tell whether it is the same one.
 func SchemaOriginOf(place string, o *Options) string { return shortDigest(place + o.Source) }
 
-// NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it.
-func NewSchemaReplay(known *evolution.Schema) *SchemaReplay {
+// NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it. It also leaves that schema out
+// if the registry of the job contradicts it.
+func (j *Job) NewSchemaReplay(ctx context.Context, known *evolution.Schema) (*SchemaReplay, error) {
 	if known == nil {
-		return new(SchemaReplay)
+		return new(SchemaReplay), nil
 	}
-	return &SchemaReplay{known: known.WithoutDrops()}
+	registry, err := j.decoder(ctx, "", j.Registry)
+	if err != nil {
+		return nil, err
+	}
+	if isOther, err := registry.Contradicts(known); isOther || err != nil {
+		return new(SchemaReplay), err
+	}
+	return &SchemaReplay{known: known.WithoutDrops()}, nil
 }
 
 // HasKnown reports whether the scratch topic can use the schemas of the real one. r may be nil.
 func (r *SchemaReplay) HasKnown() bool { return r != nil && r.known != nil }
 
-// IsContradicted reports whether the source has had another schema under the id of the real topic's newest one, as after a wrong registry.
-func (r *SchemaReplay) IsContradicted() bool { return r.isContradicted }
-
 // relate gives the schema of a record what the real topic knows of its past, which the source may have lost. newest is that of the
 // scratch topic, or nil. r may be nil.
 func (r *SchemaReplay) relate(own, newest *evolution.Schema) {
-	if !r.HasKnown() {
-		return
-	}
-	r.isContradicted = r.isContradicted || (own.ID == r.known.ID && own.Digest != r.known.Digest)
-	if own.IsLike(r.known) {
+	if r.HasKnown() && own.IsLike(r.known) {
 		own.AddNamesOf(r.known)
 		own.Renames = r.known.RenamesBetween(newest, own)
 	}

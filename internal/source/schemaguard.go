@@ -127,6 +127,9 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		return true, nil
 	}
 	if newest != nil && !own.Follows(newest) {
+		if err := g.doubtOtherRegistry(own, newest); err != nil {
+			return false, err
+		}
 		if own.ID == newest.ID && own.Rules.Equal(newest.Rules) {
 			g.pass(rec, nil)
 		} else {
@@ -162,6 +165,18 @@ func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Sc
 	}
 	g.into.Doubts.Raise(manifest.DoubtInput,
 		"older rows lack the aliases and defaults of a new schema, because %s; acknowledge this doubt, or give the records of that schema a new topic", reason)
+}
+
+// doubtOtherRegistry raises a doubt if a schema seems older than the newest one only because another registry has numbered that.
+func (g *schemaGuard) doubtOtherRegistry(own, newest *evolution.Schema) error {
+	if own.Digest == newest.Digest {
+		return nil
+	}
+	isOther, err := g.settings.Format.Schemas.Contradicts(newest)
+	if isOther {
+		g.into.Doubts.Raise(manifest.DoubtInput, "the registry does not have schema %d as the topic has read it, so the order of the schemas is unknown", newest.ID)
+	}
+	return err
 }
 
 // doubtStrandedName raises a doubt if a chain cannot rename a field of an older schema, whose values then stay in the wrong column.

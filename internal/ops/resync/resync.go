@@ -243,7 +243,7 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err := p.inspect(ctx); err != nil {
 		return err
 	}
-	if schemas := r.scratch.env.Schemas; schemas.HasKnown() && (p.mayBeRecreated || schemas.IsContradicted()) { // only reading the source has shown that
+	if p.mayBeRecreated && r.scratch.env.Schemas.HasKnown() { // only reading the source has shown that
 		r.close()
 		r.hasOtherSchemaIDs = true
 		return r.reconcile(ctx)
@@ -319,11 +319,15 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 	if err != nil {
 		return nil, err
 	}
+	schemas, err := source.NewJob(r.match.Options, r.env).NewSchemaReplay(ctx, r.knownSchema(base, binding))
+	if err != nil {
+		return nil, err
+	}
 	opened, err := r.openScratch(ctx, s, r.match.Options, memory)
 	if err != nil {
 		return nil, err
 	}
-	opened.env.Schemas = source.NewSchemaReplay(r.knownSchema(base, binding))
+	opened.env.Schemas = schemas
 	return opened, nil
 }
 

@@ -20,11 +20,11 @@ var orderSchemas = []string{
 	`{"type":"record","name":"Order","fields":[{"name":"title","type":"string","aliases":["name"]},{"name":"currency","type":"string","default":"EUR"}]}`,
 }
 
-// registry serves schemas by their ids from 1, and returns the option that names it. Any schema with "properties" is a JSON Schema.
+// registry serves schemas by their ids from 1, apart from empty ones, and returns the option that names it. Any schema with "properties" is a JSON Schema.
 func (w *world) registry(schemas ...string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		id, err := strconv.Atoi(path.Base(r.URL.Path))
-		if err != nil || id < 1 || id > len(schemas) {
+		if err != nil || id < 1 || id > len(schemas) || schemas[id-1] == "" {
 			http.Error(out, `{"error_code":40403}`, http.StatusNotFound)
 			return
 		}

@@ -337,3 +337,23 @@ func TestAResyncKnowsThatALostSchemaHasGivenAFieldItsFirstNameBack(t *testing.T)
 	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
 	w.Equal("the rows", w.outcome("a").rows, "[w=W x=X y=Y z=Z]")
 }
+
+func TestANewRegistryThatNumbersFromOneIsADoubtUntilAResync(t *testing.T) {
+	w := newWorld(t, "")
+	records := []record{avroRecord("a", 3, "A", "closed"), avroRecord("b", 1, "B"), avroRecord("c", 2, "C")}
+	_, from, take := w.compactedKafka(records, "", "", rowOfTexts("name status=active"))
+	w.reads(from)
+	take(0, 1)
+	w.Must(w.cycle())
+	broker, _, _ := strings.Cut(from, ", registry")
+	w.reads(broker + w.registry(rowOfTexts("name"), rowOfTexts("title<name")))
+	take(1, 2)
+	w.removeRecordsBefore(1)
+	w.Must(w.cycle())
+	w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), true)
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")[0].Err)
+	take(2, 3)
+	w.Must(w.cycle())
+	w.Equal("the rows", w.outcome("").rows, `[b={"title":"B"} c={"title":"C"}]`)
+	w.Equal("whether it still is", w.Latest("t").HasDoubt(manifest.DoubtInput), false)
+}
