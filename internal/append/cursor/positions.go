@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
@@ -39,6 +40,8 @@ type positions struct {
 	stored  *stored                        // the topic's rows, from the first record on that it has; nil: not read
 	dropper *mapping.Dropper               // for stored rows; nil until one needs it
 
+	newest segments.Null[*evolution.Schema] // of the topic; null until a record of Avro is compared
+
 	origin      *manifest.Source // that the next commit adds
 	legacyLines int64            // that release 0.1.0 has counted of the input
 }
@@ -56,6 +59,7 @@ func (p *positions) Load(ctx context.Context, a *appender.Appender) (err error) 
 	m := a.Version()
 	p.closeStored()
 	p.run, p.through, p.looked, p.origin = a, m.Last, segments.Null[int64]{}, nil
+	p.newest = segments.Null[*evolution.Schema]{}
 	if m.Upgraded && p.settings.Source != "" {
 		source, _, err := m.Source(ctx, p.settings.Source)
 		if err != nil {
@@ -280,6 +284,13 @@ func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) e
 			if appender.HasSequence(producer, m) {
 				continue
 			}
+		}
+		isEvolved, err := p.isEvolved(ctx, rec, i, at)
+		if err != nil {
+			return err
+		}
+		if isEvolved {
+			continue
 		}
 		hasTime := hasTime(m)
 		isTrimmed := !at.EntryPosition().After(p.run.Version().RetainedAfter)
