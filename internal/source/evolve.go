@@ -23,10 +23,10 @@ import (
 // skippedBefore returns the renames that lie between the newest schema and a later one, and that no record of the import has shown.
 func (g *schemaGuard) skippedBefore(own *evolution.Schema) []evolution.Rename {
 	replay := g.into.Env.Schemas
-	if replay == nil || replay.known == nil {
+	if !replay.HasKnown() || !own.IsLike(replay.known) {
 		return nil
 	}
-	return replay.known.RenamesBetween(g.into.Saved.Schema, own)
+	return replay.known.RenamesBetween(g.into.Saved.NewestLike(own), own)
 }
 
 // chainTo returns the rules that lead from the newest schema to a later one. They end with some rules of that schema.

@@ -3,11 +3,13 @@ package source
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
@@ -43,6 +45,7 @@ func (t *Import) mayHaveAvro(s format.Settings) bool {
 //
 // Before the first record of a newer schema, it appends the stored rows that the schema reads otherwise. That can be killed and repeated,
 // because it changes no row twice. A later record of an older schema is changed on its way in. An event table keeps its stored rows.
+// So does a topic with records of several names, each of which has its own newest schema.
 //
 // If the option value names a part of each record, the guard only checks delete-when. Such a record is an envelope, which may have
 // change events or records of several kinds, so its rows keep the columns that they were sent with.
@@ -112,19 +115,22 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	}
 	own.Restrict(stored)
 	own.Origin = g.into.schemaOrigin
-	g.into.Env.Schemas.relate(&own, g.into.Saved.Schema)
+	g.into.Env.Schemas.relate(&own, g.into.Saved.NewestLike(&own))
 	return &own
 }
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
-	own, newest, facts := g.schemaOf(rec), g.into.Saved.Schema, g.into.Saved.Findings()
+	own, facts := g.schemaOf(rec), g.into.Saved.Findings()
+	newest := g.into.Saved.NewestLike(own)
 	if err := g.checkMarkers(rec, own, newest); err != nil {
 		return false, err
 	}
-	if newest != nil && !own.IsLike(newest) {
+	if first := g.into.Saved.Schema; first != nil && !own.IsLike(first) {
 		mapping.AddFact(facts, mapping.SeveralRecords)
-		g.pass(rec, nil)
-		return true, nil
+		if newest == nil {
+			g.passNewest(rec, own)
+			return true, nil
+		}
 	}
 	if newest != nil && !own.Follows(newest) {
 		if err := g.doubtOtherRegistry(own, newest); err != nil {
@@ -145,26 +151,35 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		}
 		g.doubtStrandedName(g.chainTo(own, own.Rules), newest)
 	}
+	var err error
 	switch hasOwnPosition := rec.ID.Valid && !rec.Copy.Valid; {
 	case hasOwnPosition:
-		g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
+		err = g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
 	case mapping.HasFact(facts, mapping.SeveralRecords):
-		g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
+		err = g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
 	case g.changesRows(m, own):
 		return g.into.beginSearch(), nil
+	}
+	if err != nil {
+		return false, err
 	}
 	g.passNewest(rec, own)
 	return true, nil
 }
 
 // doubtUnchangedRows raises a doubt if the earlier rows would have to change for a new schema, which is impossible for some reason.
-func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) {
-	earlier := cmp.Or(g.into.Saved.Schema, new(evolution.Schema))
+// A task of a backfill cannot tell whether the schema is new, so it leaves the record to an ordinary import.
+func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) error {
+	earlier := cmp.Or(g.into.Saved.NewestLike(own), new(evolution.Schema))
 	if !g.mayHaveRows(m) || m.IsEventTable() || !own.Rules.AddsTo(earlier.Rules) {
-		return
+		return nil
+	}
+	if g.settings.IsSplit {
+		return fmt.Errorf("%w: a new schema has further aliases or defaults", appender.ErrNeedsEarlier)
 	}
 	g.into.Doubts.Raise(manifest.DoubtInput,
 		"older rows lack the aliases and defaults of a new schema, because %s; acknowledge this doubt, or give the records of that schema a new topic", reason)
+	return nil
 }
 
 // doubtOtherRegistry raises a doubt if a schema seems older than the newest one only because another registry has numbered that.
@@ -215,7 +230,7 @@ func (g *schemaGuard) checkMarkers(rec *format.Record, own, newest *evolution.Sc
 		}
 	}
 	renames := []evolution.Chain{{own.Rules}, {own.AllAliases}}
-	if newest != nil && own.IsLike(newest) {
+	if newest != nil {
 		renames = append(renames, append(newest.ChainFrom(own, false), newest.AllAliases))
 		names = append(names, g.droppedPaths()...)
 		if rec.Types != nil {
@@ -276,7 +291,7 @@ func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 func (g *schemaGuard) passNewest(rec *format.Record, own *evolution.Schema) {
 	clear(g.rules)
 	g.into.Env.Schemas.add(own, rec.Types)
-	own.Replace(g.into.Saved.Schema, g.skippedBefore(own)...)
+	own.Replace(g.into.Saved.NewestLike(own), g.skippedBefore(own)...)
 	g.into.Saved.SetSchema(own)
 	g.pass(rec, nil)
 }

@@ -18,7 +18,7 @@ func (p *positions) isEvolved(ctx context.Context, rec *appender.Record, i int, 
 	if own == nil {
 		return false, nil
 	}
-	newest, err := p.newestSchema(ctx)
+	newest, err := p.newestLike(ctx, own)
 	if err != nil || newest == nil || !newest.Follows(own) {
 		return false, err
 	}
@@ -35,14 +35,14 @@ func (p *positions) isEvolved(ctx context.Context, rec *appender.Record, i int, 
 	return segments.FingerprintOf(row).Is(&m, hasTime(&m)), nil
 }
 
-// newestSchema returns the schema that the topic had when the cursor was loaded, or a later one. It is nil if there is none.
-func (p *positions) newestSchema(ctx context.Context) (*evolution.Schema, error) {
-	if !p.newest.Valid {
+// newestLike returns the version of a schema that the topic had when the cursor was loaded, or a later one. It is nil if there is none.
+func (p *positions) newestLike(ctx context.Context, own *evolution.Schema) (*evolution.Schema, error) {
+	if p.memory == nil {
 		memory, err := reading.Of(ctx, p.run.Version())
 		if err != nil {
 			return nil, err
 		}
-		p.newest = segments.Some(memory.Schema)
+		p.memory = &memory
 	}
-	return p.newest.V, nil
+	return p.memory.NewestLike(own), nil
 }

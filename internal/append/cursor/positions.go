@@ -8,7 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
-	"github.com/ledgerfold/ledgerfold/internal/decode/evolution"
+	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
@@ -40,7 +40,7 @@ type positions struct {
 	stored  *stored                        // the topic's rows, from the first record on that it has; nil: not read
 	dropper *mapping.Dropper               // for stored rows; nil until one needs it
 
-	newest segments.Null[*evolution.Schema] // of the topic; null until a record of Avro is compared
+	memory *reading.Memory // of the topic; nil until a record of Avro is compared
 
 	origin      *manifest.Source // that the next commit adds
 	legacyLines int64            // that release 0.1.0 has counted of the input
@@ -59,7 +59,7 @@ func (p *positions) Load(ctx context.Context, a *appender.Appender) (err error) 
 	m := a.Version()
 	p.closeStored()
 	p.run, p.through, p.looked, p.origin = a, m.Last, segments.Null[int64]{}, nil
-	p.newest = segments.Null[*evolution.Schema]{}
+	p.memory = nil
 	if m.Upgraded && p.settings.Source != "" {
 		source, _, err := m.Source(ctx, p.settings.Source)
 		if err != nil {

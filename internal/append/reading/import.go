@@ -39,7 +39,7 @@ type Import struct {
 	// name. They may be misspelled, and must not block every later import.
 	unchecked []string
 
-	hasOwnSchema bool // Schema is this import's, whatever another one has stored
+	hasOwnSchema bool // Schema and OtherSchemas are this import's, whatever another one has stored
 	hasOwnKeys   bool // Keys and IsRekeying are this import's, whatever another one has stored
 
 	newLayouts map[string]primarykey.Layout // of the tables whose columns this import has seen change
@@ -192,8 +192,15 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 	return next, err
 }
 
-// SetSchema makes the next commit store the newest schema of the values.
-func (i *Import) SetSchema(s *evolution.Schema) { i.Schema, i.hasOwnSchema = s, true }
+// SetSchema makes the next commit store a schema as the newest one of its record.
+func (i *Import) SetSchema(s *evolution.Schema) {
+	i.hasOwnSchema = true
+	if i.Schema == nil || s.IsLike(i.Schema) {
+		i.Schema = s
+		return
+	}
+	i.OtherSchemas = append(slices.DeleteFunc(slices.Clone(i.OtherSchemas), s.IsLike), s)
+}
 
 // keepFindings adds to the memory what the rows of this import have shown.
 func (i *Import) keepFindings() {
@@ -232,7 +239,7 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 		other.Keys, other.IsRekeying = i.Keys, i.IsRekeying
 	}
 	if i.hasOwnSchema {
-		other.Schema = i.Schema
+		other.Schema, other.OtherSchemas = i.Schema, i.OtherSchemas
 	}
 	i.Memory = other
 	return nil

@@ -57,8 +57,10 @@ type Memory struct {
 	// Facts has what else the records have shown, including the tables that change events have named; see tables.go.
 	Facts mapping.Facts `json:"facts,omitempty"`
 
-	// Schema is the newest schema of Avro that the values have had, or nil.
-	Schema *evolution.Schema `json:"avro,omitzero"`
+	// Schema is the newest schema of Avro that the values have had, or nil. If they had records of several names, it is that of the
+	// first one, and OtherSchemas has the newest one of each other record.
+	Schema       *evolution.Schema   `json:"avro,omitzero"`
+	OtherSchemas []*evolution.Schema `json:"other_avro,omitempty"`
 
 	// EarlierColumns has the lists of Way.Columns with which files were read, one for each length, shortest first; see columns.go.
 	EarlierColumns colname.Lists `json:"earlier_columns,omitempty"`
@@ -136,6 +138,19 @@ func (m Memory) With(schema *evolution.Schema, facts ...mapping.Fact) (manifest.
 	return m.stored()
 }
 
+// NewestLike returns the newest schema of the record that another schema is a version of, or nil if the values have not had that record.
+func (m Memory) NewestLike(version *evolution.Schema) *evolution.Schema {
+	if m.Schema == nil || version.IsLike(m.Schema) {
+		return m.Schema
+	}
+	if at := slices.IndexFunc(m.OtherSchemas, version.IsLike); at >= 0 {
+		return m.OtherSchemas[at]
+	}
+	return nil
+}
+
+func hasRules(s *evolution.Schema) bool { return s != nil && s.Rules != nil }
+
 // HasEnvelope reports whether the rows of some input are a part of each record.
 func (m Memory) HasEnvelope() bool { return m.find(Way.hasEnvelope) != nil }
 
@@ -156,7 +171,7 @@ func (m Memory) stored() (manifest.Reading, error) {
 		HasTimeUnit:     m.TimeUnit.Overrides,
 		IsRekeying:      m.IsRekeying,
 		HasDrop:         len(m.Drop) > 0,
-		HasSchemaRules:  m.Facts[mapping.Reshaped] || (m.Schema != nil && m.Schema.Rules != nil),
+		HasSchemaRules:  m.Facts[mapping.Reshaped] || hasRules(m.Schema) || slices.ContainsFunc(m.OtherSchemas, hasRules),
 		HasMovedColumns: m.hasMovedColumns(),
 		HasCellRules:    m.find(func(w Way) bool { return len(w.NullText) > 0 || w.DecimalMark != "" }) != nil,
 	}, err

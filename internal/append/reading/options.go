@@ -122,7 +122,7 @@ func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, 
 			facts[style] = true
 		}
 	}
-	m.Facts, m.Schema = facts, nil
+	m.Facts, m.Schema, m.OtherSchemas = facts, nil, nil
 	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}

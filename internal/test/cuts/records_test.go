@@ -1,0 +1,77 @@
+package cuts_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Producers can send records of several names to one topic. Each name has its own versions.
+
+// versionsOfRecords returns the three orderSchemas under each of some names, so that the ids of the second name begin with 4.
+func versionsOfRecords(names ...string) (schemas []string) {
+	for _, name := range names {
+		for _, schema := range orderSchemas {
+			schemas = append(schemas, strings.Replace(schema, "Order", name, 1))
+		}
+	}
+	return schemas
+}
+
+// avroRecords has three records with three versions each. A late record of an older version must be as the newest version of its own
+// name reads it. The stored rows cannot follow a newer version, so that must be a doubt.
+func avroRecords(r *rand.Rand) input {
+	const names, versions = 3, 3
+	var records []record
+	var lines []string
+	var newest [names]int
+	stored, doubts := make(map[string]string), []manifest.DoubtKind{}
+	carrierKind, mayGrow := pick(r, "Kafka", "files", "positions"), r.IntN(2) == 0
+	for n, name := range append(r.Perm(names)[:2], r.Perm(2*names)...) {
+		name %= names
+		version := 1 + r.IntN(versions)
+		if newest[name] > 0 && !mayGrow {
+			version = min(version, newest[name])
+		}
+		if newest[name] > 0 && version > newest[name] {
+			doubts = []manifest.DoubtKind{manifest.DoubtInput}
+		}
+		newest[name] = max(newest[name], version)
+
+		key, text, currency := fmt.Sprint("k", r.IntN(6)), fmt.Sprint("n", n), "EUR"
+		value := framed(name*versions+version, text)
+		if version > 1 {
+			currency = "USD"
+			value = framed(name*versions+version, text, currency)
+		}
+		stored[key] = []string{
+			fmt.Sprintf(`{"name":%q}`, text), fmt.Sprintf(`{"name":%q,"currency":%q}`, text, currency), fmt.Sprintf(`{"title":%q,"currency":%q}`, text, currency),
+		}[newest[name]-1]
+		line := map[string]any{"key": key, "value": string(value)}
+		if carrierKind == "positions" {
+			line["id"] = fmt.Sprint(n+1, ":0")
+		}
+		encoded, _ := json.Marshal(line)
+		records, lines = append(records, record{[]byte(key), value}), append(lines, string(encoded))
+	}
+	var rows []string
+	for key, row := range stored {
+		rows = append(rows, key+"="+row)
+	}
+	slices.Sort(rows)
+	return input{
+		steps: len(records), story: append(lines, carrierKind), doubts: doubts,
+		rows: func(*world) []string { return rows },
+		start: func(w *world) (string, func(from, to int)) {
+			registry := w.registry(versionsOfRecords("Order", "Refund", "Invoice")...)
+			if carrierKind == "Kafka" {
+				return inKafka(registry, records)(w)
+			}
+			return inFiles(".ndjson", registry, linesOf("", lines))(w)
+		},
+	}
+}
