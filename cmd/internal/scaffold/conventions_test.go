@@ -44,6 +44,9 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		"regions with equal rows": {
 			[]string{"r=1/dt=2026-03-01/a.csv", customers, "r=2/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
 		},
+		"shops whose numbers look like months": {
+			[]string{"shop=200101/dt=2026-03-01/a.csv", customers, "shop=200102/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
+		},
 		"exports by their times": {
 			[]string{"ts=20260301T020000Z/a.csv", customers, "ts=20260302T020000Z/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},

@@ -35,12 +35,17 @@ type exportBounds struct{ byDate, byLevel string }
 func (b exportBounds) outer() string { return min(b.byDate, b.byLevel) }
 func (b exportBounds) inner() string { return max(b.byDate, b.byLevel) }
 
+const unitPattern = `^(?i:year|month|day|hour|minute)=[0-9]+/$`
+
 var (
 	// firstLevel matches the first folder of a path, not counting a year and a month above it.
 	firstLevel = lazy.Regexp(`^(?:(?:year=)?20[0-9]{2}/(?:(?:month=)?[0-9]{1,2}/)?)?[^/]+/`)
 
 	// datePart matches a path element that is a year, names a unit of time, or has a month of a year.
-	datePart = lazy.Regexp(`^(19|20)[0-9]{2}/$|^(?i:year|month|day|hour|minute)=[0-9]+/$|(^|[^0-9])20[0-9]{2}[-_.]?(0[1-9]|1[0-2])[^0-9]`)
+	datePart = lazy.Regexp(`^(19|20)[0-9]{2}/$|` + unitPattern + `|(^|[^0-9])20[0-9]{2}[-_.]?(0[1-9]|1[0-2])[^0-9]`)
+
+	// timeUnit matches a folder that names a unit of time.
+	timeUnit = lazy.Regexp(unitPattern)
 
 	// bareNumber matches a path element that is a month, a day or a time of day if it follows a part of a date.
 	bareNumber = lazy.Regexp(`^[0-9]{1,2}([-_:.]?[0-9]{2}){0,2}/$|^[0-9]{2}\.[A-Za-z]`)
@@ -55,8 +60,20 @@ func elementsOf(name string) []string {
 }
 
 // hasDate reports whether a path has a date, or a part of one.
-func hasDate(name string) bool {
-	return datePart().MatchString(name) || isoDate().MatchString(name) || yearLastDate().MatchString(name)
+func hasDate(name string) bool { return datePart().MatchString(name) || hasWholeDate(name) }
+
+func hasWholeDate(name string) bool {
+	return isoDate().MatchString(name) || yearLastDate().MatchString(name)
+}
+
+// datedFolders returns the elements of a path that have a date, or a part of one. Beside a whole date, a part counts only if its name
+// says so, since a number such as that in shop=200101/ can look like a month.
+func datedFolders(name string) []string {
+	elements := elementsOf(name)
+	isBesideDate := slices.ContainsFunc(elements, hasWholeDate)
+	return slices.DeleteFunc(elements, func(element string) bool {
+		return !hasDate(element) || (isBesideDate && !hasWholeDate(element) && !timeUnit().MatchString(element))
+	})
 }
 
 // boundsOf returns the bounds of a path below the folder that was named.

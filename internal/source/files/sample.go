@@ -67,8 +67,8 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 			break
 		}
 		sample.Exports = append(sample.Exports, export)
-		for _, folder := range elementsOf(export) {
-			if name, _, isColumn := strings.Cut(folder, "="); isColumn && hasDate(folder) && !slices.Contains(sample.DateNames, name) {
+		for _, folder := range datedFolders(export) {
+			if name, _, isColumn := strings.Cut(folder, "="); isColumn && !slices.Contains(sample.DateNames, name) {
 				sample.DateNames = append(sample.DateNames, name)
 			}
 		}
