@@ -191,7 +191,7 @@ func (f pulsarLive) fetchDecoders(version []byte) ([]*pulsarDecoder, error) {
 	}
 	latest := newPulsarDecoder(wanted, f.settings)
 	if len(version) == 8 {
-		latest.setVersion(binary.BigEndian.Uint64(version))
+		f.setVersion(latest, binary.BigEndian.Uint64(version))
 	}
 	if version != nil || !latest.key.isBinary() && !latest.value.isBinary() {
 		return []*pulsarDecoder{latest}, nil
@@ -207,12 +207,12 @@ func (f pulsarLive) fetchDecoders(version []byte) ([]*pulsarDecoder, error) {
 			return nil, err
 		}
 		if earlier.equals(wanted) {
-			latest.setVersion(number)
+			f.setVersion(latest, number)
 			break
 		}
 		// Other types, such as strings, would fit any bytes.
 		if d := newPulsarDecoder(earlier, f.settings); d.key.kind == latest.key.kind && d.value.kind == latest.value.kind {
-			d.setVersion(number)
+			f.setVersion(d, number)
 			all = append(all, d)
 		}
 	}

@@ -89,9 +89,25 @@ func newPulsarDecoder(of PulsarSchema, s *Settings) *pulsarDecoder {
 	return d
 }
 
-// setVersion tells the decoder the place of its schema among those of the topic, from 0 on.
-func (d *pulsarDecoder) setVersion(number uint64) {
-	d.binary.id = int(min(number, math.MaxInt32-1)) + 1
+// setVersion tells a decoder the place of its schema among those of the topic, from 0 on.
+func (f pulsarLive) setVersion(d *pulsarDecoder, number uint64) {
+	d.binary.id, d.binary.digestAt = int(min(number, math.MaxInt32-1))+1, f.digestAt
+}
+
+// digestAt is an evolution.Schema.DigestAt for the ids of setVersion.
+func (f pulsarLive) digestAt(id int) (uint32, error) {
+	found, err := f.Schema(binary.BigEndian.AppendUint64(nil, uint64(id-1)))
+	if errors.Is(err, schema.ErrData) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	d := newPulsarDecoder(found, f.settings)
+	if d.value.kind != "AVRO" {
+		return 0, nil
+	}
+	return d.binary.reader.Decoder.Digest(int(pulsarValueID[4]))
 }
 
 // typeOfPlainJSON returns the part of a type that holds for Pulsar's JSON. Its schema has the notation of Avro, but each

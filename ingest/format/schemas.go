@@ -27,6 +27,7 @@ type schemas struct {
 	findings *mapping.Findings
 	meanings map[*declared.Type]*evolution.Schema // that were asked for
 	id       int                                  // replaces evolution.Schema.ID unless it is 0
+	digestAt func(id int) (uint32, error)         // see evolution.Schema.DigestAt
 
 	emptyDeletes bool
 	isPulsar     bool // see emptyPayloads
@@ -42,7 +43,7 @@ func newSchemas(s *Settings) *schemas {
 		style.DefaultIsNull = rules.TestsForNull
 	}
 	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, isPulsar: s.isPulsar(), reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
-	f.settings = s
+	f.settings, f.digestAt = s, s.Schemas.Digest
 	f.keyOf, f.findings, f.meanings = f.json.key, s.Findings, make(map[*declared.Type]*evolution.Schema)
 	return f
 }
@@ -133,6 +134,7 @@ func (f *schemas) noteMeaning(rec *Record) {
 		}
 		if meaning != nil {
 			meaning.SetDigest(*rec.Types)
+			meaning.DigestAt = f.digestAt
 			f.noteFormerMarkers(meaning.Rules, rec.Types)
 		}
 		f.meanings[rec.Types] = meaning

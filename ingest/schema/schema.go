@@ -156,23 +156,20 @@ func (d *Decoder) Meaning(types *declared.Type) (_ *evolution.Schema, isReshaped
 	return nil, isReshaped
 }
 
-// Contradicts reports whether the decoder has a registry that lacks a schema of Avro, or has another one under its id. It is for the
-// packages of this module.
-func (d *Decoder) Contradicts(s *evolution.Schema) (bool, error) {
-	if d == nil || d.file != nil || s.ID == 0 {
-		return false, nil
-	}
-	found, err := d.schema(schemaID{number: s.ID}, true)
+// Digest returns a checksum of the schema of Avro that the registry has under an id, or 0 if it has none. It is for the packages of this
+// module.
+func (d *Decoder) Digest(id int) (uint32, error) {
+	found, err := d.schema(schemaID{number: id}, true)
 	if err != nil && !errors.Is(err, ErrData) && !errors.Is(err, errUnreadable) {
-		return false, err
+		return 0, err
 	}
 	avro, isAvro := found.(*avroDecoder)
 	if err != nil || !isAvro {
-		return true, nil
+		return 0, nil
 	}
 	registered, _ := d.Meaning(&avro.types)
 	registered.SetDigest(avro.types)
-	return registered.Digest != s.Digest, nil
+	return registered.Digest, nil
 }
 
 // schema returns a schema of the registry, which it asks once.

@@ -16,6 +16,8 @@ type SchemaReplay struct {
 	known *evolution.Schema // the newest one of the real topic, or nil
 	read  []typedSchema     // that have become the newest of the scratch topic, in order, until ApplyRead takes them
 	last  uint32            // the digest of the schema that it has taken last
+
+	isConfirmed bool // the source has the known schema
 }
 
 type typedSchema struct {
@@ -27,20 +29,25 @@ type typedSchema struct {
 // does not count, because a registry can move. Its schemas tell whether it is the same one.
 func SchemaOriginOf(place string, o *Options) string { return shortDigest(place + o.Source) }
 
-// NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it. It also leaves that schema out
-// if the registry of the job contradicts it.
-func (j *Job) NewSchemaReplay(ctx context.Context, known *evolution.Schema) (*SchemaReplay, error) {
+// NewSchemaReplay takes the newest schema of the real topic, or nil if the scratch topic must not use it.
+func NewSchemaReplay(known *evolution.Schema) *SchemaReplay {
 	if known == nil {
-		return new(SchemaReplay), nil
+		return new(SchemaReplay)
 	}
-	registry, err := j.decoder(ctx, "", j.Registry)
-	if err != nil {
-		return nil, err
+	return &SchemaReplay{known: known.WithoutDrops()}
+}
+
+// confirm forgets the schemas of the real topic unless the source of a record has the newest one under the same id. r may be nil.
+func (r *SchemaReplay) confirm(own *evolution.Schema) error {
+	if !r.HasKnown() || r.isConfirmed {
+		return nil
 	}
-	if isOther, err := registry.Contradicts(known); isOther || err != nil {
-		return new(SchemaReplay), err
+	hasOtherIDs, err := own.HasOtherIDs(r.known)
+	if hasOtherIDs {
+		r.known = nil
 	}
-	return &SchemaReplay{known: known.WithoutDrops()}, nil
+	r.isConfirmed = err == nil && own.ID != 0
+	return err
 }
 
 // HasKnown reports whether the scratch topic can use the schemas of the real one. r may be nil.

@@ -91,6 +91,8 @@ func hasValue(rec *format.Record) bool {
 	return slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return m.Value != nil })
 }
 
+func hasOwnPosition(rec *format.Record) bool { return rec.ID.Valid && !rec.Copy.Valid }
+
 // apply keeps the fingerprint of the record, which must not depend on the schemas that have come before it.
 func (g *schemaGuard) apply(r *reader, rec *format.Record) {
 	if r.rules == nil {
@@ -100,6 +102,7 @@ func (g *schemaGuard) apply(r *reader, rec *format.Record) {
 		rec.Former = rec.Messages
 	}
 	rec.Messages, rec.Types = slices.Clone(rec.Messages), r.types
+	record.NotesOf(rec).IsResolved = true
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
 		m.Value = g.dropper.AfterChange(m.Value, r.rules.Apply(m.Value))
@@ -120,6 +123,9 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 }
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
+	if err := g.into.Env.Schemas.confirm(record.NotesOf(rec).Schema); err != nil {
+		return false, err
+	}
 	own, facts := g.schemaOf(rec), g.into.Saved.Findings()
 	newest := g.into.Saved.NewestLike(own)
 	if err := g.checkMarkers(rec, own, newest); err != nil {
@@ -132,11 +138,11 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 			return true, nil
 		}
 	}
+	if isRenumbered, err := g.renumber(rec, own, newest); isRenumbered || err != nil {
+		return isRenumbered, err
+	}
 	if newest != nil && !own.Follows(newest) {
-		if err := g.doubtOtherRegistry(own, newest); err != nil {
-			return false, err
-		}
-		if own.ID == newest.ID && own.Rules.Equal(newest.Rules) {
+		if own.Digest == newest.Digest || (own.ID == newest.ID && own.Rules.Equal(newest.Rules)) {
 			g.pass(rec, nil)
 		} else {
 			chain := newest.ChainFrom(own, m.Settings.Fold == manifest.FoldPartial)
@@ -152,8 +158,8 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		g.doubtStrandedName(g.chainTo(own, own.Rules), newest)
 	}
 	var err error
-	switch hasOwnPosition := rec.ID.Valid && !rec.Copy.Valid; {
-	case hasOwnPosition:
+	switch {
+	case hasOwnPosition(rec):
 		err = g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
 	case mapping.HasFact(facts, mapping.SeveralRecords):
 		err = g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
@@ -168,30 +174,46 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 }
 
 // doubtUnchangedRows raises a doubt if the earlier rows would have to change for a new schema, which is impossible for some reason.
-// A task of a backfill cannot tell whether the schema is new, so it leaves the record to an ordinary import.
 func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) error {
 	earlier := cmp.Or(g.into.Saved.NewestLike(own), new(evolution.Schema))
 	if !g.mayHaveRows(m) || m.IsEventTable() || !own.Rules.AddsTo(earlier.Rules) {
 		return nil
 	}
-	if g.settings.IsSplit {
-		return fmt.Errorf("%w: a new schema has further aliases or defaults", appender.ErrNeedsEarlier)
-	}
-	g.into.Doubts.Raise(manifest.DoubtInput,
+	return g.doubtNewSchema(
 		"older rows lack the aliases and defaults of a new schema, because %s; acknowledge this doubt, or give the records of that schema a new topic", reason)
-	return nil
 }
 
-// doubtOtherRegistry raises a doubt if a schema seems older than the newest one only because another registry has numbered that.
-func (g *schemaGuard) doubtOtherRegistry(own, newest *evolution.Schema) error {
-	if own.Digest == newest.Digest {
-		return nil
+// renumber reports whether a record is of another registry than the newest schema, which may be nil. Its schema then becomes the first one of
+// that registry, and no row changes. Pulsar's versions need no check, because its cursor knows its topic.
+func (g *schemaGuard) renumber(rec *format.Record, own, newest *evolution.Schema) (bool, error) {
+	if newest == nil || g.settings.Format.Schemas == nil {
+		return false, nil
 	}
-	isOther, err := g.settings.Format.Schemas.Contradicts(newest)
-	if isOther {
-		g.into.Doubts.Raise(manifest.DoubtInput, "the registry does not have schema %d as the topic has read it, so the order of the schemas is unknown", newest.ID)
+	if hasOtherIDs, err := own.HasOtherIDs(newest); !hasOtherIDs || err != nil {
+		return false, err
 	}
-	return err
+	if own.NeedsOrderWith(newest) {
+		err := g.doubtNewSchema("the registry does not have schema %d as the topic has read it, so the order of the schemas is unknown, "+
+			"and older rows may have other fields than newer ones", newest.ID)
+		if err != nil {
+			return false, err
+		}
+	}
+	clear(g.rules)
+	own.AddNamesOf(newest)
+	g.into.Saved.SetSchema(own)
+	g.pass(rec, nil)
+	return true, nil
+}
+
+// doubtNewSchema raises a doubt that only the first record of a schema shows. A task of a backfill cannot tell which one that is, so it
+// leaves the record to an ordinary import.
+func (g *schemaGuard) doubtNewSchema(reason string, args ...any) error {
+	if g.settings.IsSplit {
+		return fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
+	}
+	g.into.Doubts.Raise(manifest.DoubtInput, reason, args...)
+	return nil
 }
 
 // doubtStrandedName raises a doubt if a chain cannot rename a field of an older schema, whose values then stay in the wrong column.
@@ -284,7 +306,11 @@ func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 	if g.rules == nil {
 		g.rules = make(map[*evolution.Schema]*reader)
 	}
-	g.rules[record.NotesOf(rec).Schema] = r
+	own := record.NotesOf(rec).Schema
+	g.rules[own] = r
+	if saved := g.into.Saved; hasOwnPosition(rec) {
+		saved.Resolutions = saved.Resolutions.With(evolution.Resolution{Digest: own.Digest, From: rec.ID.V, Chain: r.rules})
+	}
 	g.apply(r, rec)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -245,19 +246,22 @@ func (p *positions) otherError(at segments.Position) error {
 
 // isRowOf reports whether a stored row was made of a message. The row may have columns that are dropped by now.
 func (p *positions) isRowOf(row, m *segments.Message, hasTime bool) bool {
-	f := &p.settings.Format
 	isSame := segments.FingerprintOf(row).Is(m, hasTime)
-	if isSame || len(f.Drop) == 0 {
+	if isSame || len(p.settings.Format.Drop) == 0 {
 		return isSame
 	}
-	if p.dropper == nil {
-		value, _ := mapping.ParsePath(cmp.Or(f.Value, ".")) // settings are valid
-		p.dropper = mapping.NewDropper(f.Drop, value, new(mapping.Findings))
-	}
-	value, err := p.dropper.Append(nil, row.Value)
+	value, err := p.droppedColumns().Append(nil, row.Value)
 	without := *row
 	without.Value = value
 	return err == nil && segments.FingerprintOf(&without).Is(m, hasTime)
+}
+
+func (p *positions) droppedColumns() *mapping.Dropper {
+	if f := &p.settings.Format; p.dropper == nil {
+		value, _ := mapping.ParsePath(cmp.Or(f.Value, ".")) // settings are valid
+		p.dropper = mapping.NewDropper(f.Drop, value, new(mapping.Findings))
+	}
+	return p.dropper
 }
 
 // isCompleted reports whether a stored row was made of a change event by adding columns to it.
@@ -270,6 +274,10 @@ func isCompleted(row, m *segments.Message, hasTime bool) bool {
 // compareMessages returns an error if the topic has other rows than those of a record that was added
 // before, as far as that is known. Messages that their producers have sent before may have no row.
 func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) error {
+	chain, err := p.appliedChain(ctx, rec)
+	if err != nil {
+		return err
+	}
 	at := rec.ID.V
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
@@ -285,12 +293,9 @@ func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) e
 				continue
 			}
 		}
-		isEvolved, err := p.isEvolved(ctx, rec, i, at)
-		if err != nil {
-			return err
-		}
-		if isEvolved {
-			continue
+		if len(chain) > 0 && !record.NotesOf(rec).IsResolved {
+			m = new(*m)
+			m.Value = p.droppedColumns().AfterChange(m.Value, chain.Apply(m.Value))
 		}
 		hasTime := hasTime(m)
 		isTrimmed := !at.EntryPosition().After(p.run.Version().RetainedAfter)

@@ -241,6 +241,9 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 	if i.hasOwnSchema {
 		other.Schema, other.OtherSchemas = i.Schema, i.OtherSchemas
 	}
+	for _, r := range i.Resolutions {
+		other.Resolutions = other.Resolutions.With(r)
+	}
 	i.Memory = other
 	return nil
 }

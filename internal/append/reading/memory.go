@@ -62,6 +62,9 @@ type Memory struct {
 	Schema       *evolution.Schema   `json:"avro,omitzero"`
 	OtherSchemas []*evolution.Schema `json:"other_avro,omitempty"`
 
+	// Resolutions has the aliases and defaults that records with their own positions have got.
+	Resolutions evolution.Resolutions `json:"avro_resolutions,omitempty"`
+
 	// EarlierColumns has the lists of Way.Columns with which files were read, one for each length, shortest first; see columns.go.
 	EarlierColumns colname.Lists `json:"earlier_columns,omitempty"`
 

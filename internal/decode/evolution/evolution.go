@@ -48,6 +48,28 @@ type Schema struct {
 	// WithBranches returns the paths of the fields that the path of an option means, with the names of the branches of unions that it
 	// leaves out. It is nil if no union has such names, and in a stored schema.
 	WithBranches func(path []string) [][]string `json:"-"`
+
+	// DigestAt returns the Digest that the registry or the Pulsar topic of this schema has under an id, or 0 if it has no schema of Avro
+	// there. It is nil in a stored schema.
+	DigestAt func(id int) (uint32, error) `json:"-"`
+}
+
+// HasOtherIDs reports whether the source of s lacks a remembered schema under its id. The ids of the two then say nothing about their order.
+func (s *Schema) HasOtherIDs(known *Schema) (bool, error) {
+	switch {
+	case s.ID == 0 || known.ID == 0 || s.DigestAt == nil:
+		return false, nil
+	case s.ID == known.ID:
+		return s.Digest != known.Digest, nil
+	}
+	digest, err := s.DigestAt(known.ID)
+	return err == nil && digest != known.Digest, err
+}
+
+// NeedsOrderWith reports whether it matters for any row which of two schemas is the later one, or where s lies among the earlier ones.
+func (s *Schema) NeedsOrderWith(newest *Schema) bool {
+	hasRules := s.Rules != nil || newest.Rules != nil
+	return len(newest.Renames) > 0 || (hasRules && s.Digest != newest.Digest)
 }
 
 // IsLike reports whether two schemas are versions of one record.

@@ -159,7 +159,8 @@ type Notes struct {
 
 	// Schema says how the schema of the values reads those of earlier ones. It is nil unless they are Avro, and else the same pointer while
 	// the schema is the same.
-	Schema *evolution.Schema
+	Schema     *evolution.Schema
+	IsResolved bool // the values have got the aliases and defaults of a later schema since they were decoded
 
 	// Server is that of Record.Table, as the connector calls it.
 	Server string

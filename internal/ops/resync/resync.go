@@ -319,15 +319,11 @@ func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding 
 	if err != nil {
 		return nil, err
 	}
-	schemas, err := source.NewJob(r.match.Options, r.env).NewSchemaReplay(ctx, r.knownSchema(base, binding))
-	if err != nil {
-		return nil, err
-	}
 	opened, err := r.openScratch(ctx, s, r.match.Options, memory)
 	if err != nil {
 		return nil, err
 	}
-	opened.env.Schemas = schemas
+	opened.env.Schemas = source.NewSchemaReplay(r.knownSchema(base, binding))
 	return opened, nil
 }
 

@@ -1,0 +1,153 @@
+package cuts_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// versioned is the versions of a record whose values are the places of their fields.
+type versioned [][]avroField
+
+func drawVersions(r *rand.Rand, count int) versioned {
+	versions := versioned{{{Name: "a", Type: "string"}, {Name: "b", Type: "string"}}}
+	for len(versions) < count {
+		versions = append(versions, evolve(r, versions[len(versions)-1]))
+	}
+	return versions
+}
+
+func (v versioned) schemas() (texts []string) {
+	for _, fields := range v {
+		text, _ := json.Marshal(fields)
+		texts = append(texts, rowOf(strings.Trim(string(text), "[]")))
+	}
+	return texts
+}
+
+// record takes a version from 0 on.
+func (v versioned) record(key string, version, id int) record {
+	var values []any
+	for place := range v[version] {
+		values = append(values, fmt.Sprint(place))
+	}
+	return avroRecord(key, id, values...)
+}
+
+// row returns that of a record as a later version reads it.
+func (v versioned) row(version, later int) map[string]string {
+	row := make(map[string]string)
+	for place, f := range v[later] {
+		row[f.Name] = f.Default
+		if place < len(v[version]) {
+			row[f.Name] = fmt.Sprint(place)
+		}
+	}
+	return row
+}
+
+// Producers move to another registry, which has some of the versions in their order, under any ids. The rows are then right, or the topic
+// is suspect once. It is not if the ids are the same.
+func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
+	t.Parallel()
+	forSeeds(t, tier.Rounds(t, 10, 100, 1000), func(t *testing.T, r *rand.Rand) {
+		versions := drawVersions(r, 5)
+		schemas, newest := versions.schemas(), r.IntN(4)
+		offset, newOffset, first := r.IntN(3), r.IntN(6), r.IntN(newest+1)
+		if r.IntN(4) == 0 {
+			newOffset, first = offset, 0
+		}
+		unused := func(count int) []string {
+			return slices.Repeat([]string{pick(r, "", strings.Replace(rowOfTexts("x"), `"R"`, `"Other"`, 1))}, count)
+		}
+		var sent []int // versions
+		var records []record
+		for version := range newest + 1 {
+			sent, records = append(sent, version), append(records, versions.record(fmt.Sprint(len(sent)), version, offset+version+1))
+		}
+		moved := len(records)
+		for range 6 {
+			version := first + r.IntN(min(newest+2, len(versions))-first)
+			newest = max(newest, version)
+			sent, records = append(sent, version), append(records, versions.record(fmt.Sprint(len(sent)), version, newOffset+version-first+1))
+		}
+
+		w := &world{pipelinetest.NewWorld(t, ""), r}
+		fold := pick(r, "", "", ", set: {fold: all}")
+		_, from, take := w.compactedKafka(records, append(unused(offset), schemas...)...)
+		w.reads(from + fold)
+		take(0, moved)
+		w.Must(w.cycle())
+		broker, _, _ := strings.Cut(from, ", registry")
+		w.reads(broker + w.registry(append(unused(newOffset), schemas[first:]...)...) + fold)
+		t.Log(schemas, "sent:", sent, "moved after:", moved, "offsets:", offset, newOffset, "first:", first, fold)
+
+		doubts := 0
+		for at := moved; at < len(records); at++ {
+			take(at, at+1)
+			w.kill(r.Int64N(40))
+			w.Must(w.cycle())
+			if strings.Contains(fmt.Sprint(w.outcome("").reasons), "registry") {
+				doubts++
+				_, err := w.Runner.Acknowledge(w.Context(), w.Topic("t"), []manifest.DoubtKind{manifest.DoubtInput})
+				w.Must(err)
+			}
+		}
+		if hasSameIDs := offset == newOffset-first; doubts > 1 || (doubts > 0 && hasSameIDs) {
+			t.Fatalf("%d doubts", doubts)
+		}
+		if doubts == 0 && fold == "" {
+			w.hasVersions(versions, sent, newest)
+		}
+	})
+}
+
+// hasVersions checks that row n is that of a record of version sent[n], as the newest one reads it.
+func (w *world) hasVersions(versions versioned, sent []int, newest int) {
+	w.Helper()
+	rows := w.outcome("").rows
+	w.Equal("the number of rows", len(rows), len(sent))
+	for n, version := range sent {
+		var got map[string]string
+		w.Must(json.Unmarshal([]byte(strings.TrimPrefix(rows[n], fmt.Sprint(n, "="))), &got))
+		if want := versions.row(version, newest); !maps.Equal(got, want) {
+			w.Errorf("row %d is %v, want %v", n, got, want)
+		}
+	}
+}
+
+// A Pulsar topic on another cluster has the same name and positions, but its own schemas. No rule of the former cluster may touch its rows.
+func TestAResyncFromAnotherClusterFollowsOnlyItsSchemas(t *testing.T) {
+	t.Parallel()
+	forSeeds(t, tier.Rounds(t, 5, 50, 500), func(t *testing.T, r *rand.Rand) {
+		w := &world{pipelinetest.NewWorld(t, ""), r}
+		former, versions := drawVersions(r, 2+r.IntN(3)), drawVersions(r, 1+r.IntN(5))
+		if last := len(former) - 1; last < len(versions) && former.schemas()[last] == versions.schemas()[last] {
+			versions = versions[:last] // nothing would tell the clusters apart
+		}
+		var before, records []record
+		var sent []int
+		newest := 0
+		for n := range former {
+			newest = min(newest+r.IntN(2)*min(n, 1), len(versions)-1)
+			before = append(before, former.record(fmt.Sprint(n), n, n+1))
+			sent, records = append(sent, newest), append(records, versions.record(fmt.Sprint(n), newest, newest+1))
+		}
+		t.Log(former.schemas(), versions.schemas(), sent)
+		w.sendsToPulsar("", before, former.schemas()...)(0, len(before))
+		w.Must(w.cycle())
+		w.sendsToPulsar("", records, versions.schemas()...)(0, len(records))
+		w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")[0].Err)
+		w.hasVersions(versions, sent, newest)
+	})
+}
