@@ -47,6 +47,12 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		"shops whose numbers look like months": {
 			[]string{"shop=200101/dt=2026-03-01/a.csv", customers, "shop=200102/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
 		},
+		"such shops above the parts of a date": {
+			[]string{"shop=200101/year=2026/month=03/day=01/a.csv", customers, "shop=200102/year=2026/month=03/day=01/a.csv", customers}, keepsAll, "in:6",
+		},
+		"exports below their months": {
+			[]string{"month=2026-03/dt=2026-03-31/a.csv", customers, "month=2026-04/dt=2026-04-01/a.csv", customers}, "\n    newest: true\n", "in:3",
+		},
 		"exports by their times": {
 			[]string{"ts=20260301T020000Z/a.csv", customers, "ts=20260302T020000Z/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},

@@ -66,14 +66,18 @@ func hasWholeDate(name string) bool {
 	return isoDate().MatchString(name) || yearLastDate().MatchString(name)
 }
 
-// datedFolders returns the elements of a path that have a date, or a part of one. Beside a whole date, a part counts only if its name
-// says so, since a number such as that in shop=200101/ can look like a month.
+// datedFolders returns the elements of a path that have a date, or a part of one. A number such as that in shop=200101/ can look like a
+// month. So beside a whole date, a part counts only if it names its unit, or if that date repeats it.
 func datedFolders(name string) []string {
-	elements := elementsOf(name)
-	isBesideDate := slices.ContainsFunc(elements, hasWholeDate)
-	return slices.DeleteFunc(elements, func(element string) bool {
-		return !hasDate(element) || (isBesideDate && !hasWholeDate(element) && !timeUnit().MatchString(element))
+	return slices.DeleteFunc(elementsOf(name), func(element string) bool {
+		isRepeated := strings.Contains(digitsOf(strings.Replace(name, element, "", 1)), digitsOf(element))
+		isCertain := hasWholeDate(element) || timeUnit().MatchString(element) || isRepeated
+		return !hasDate(element) || (hasWholeDate(name) && !isCertain)
 	})
+}
+
+func digitsOf(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' }), "")
 }
 
 // boundsOf returns the bounds of a path below the folder that was named.
