@@ -38,6 +38,7 @@ const (
 	DoubtWrongRows      DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
 	DoubtLostUpdate     DoubtKind = "lost_update"       // an update of MongoDB had no document, and its key has had no later message
 	DoubtEmptiedFolder  DoubtKind = "emptied_folder"    // all files of AWS DMS were removed at once, as after a TRUNCATE
+	DoubtMixedSchemas   DoubtKind = "mixed_schemas"     // stored rows could not follow a change of their Avro schema
 	DoubtLostColumn     DoubtKind = "lost_column"       // a column has gone or was renamed. The rows are right, so the topic is not suspect
 )
 
@@ -154,6 +155,11 @@ var doubtRules = []doubtRule{
 	{DoubtEmptiedFolder, ofRows, []settles{by(jobreport.Resync), by(jobreport.Export)}, nil,
 		"if the table was truncated, run `compact repair TOPIC --missing delete`; if you remove imported files yourself, run " +
 			"`compact acknowledge TOPIC emptied_folder`, which holds until the next full load"},
+
+	// A resync meets the same records in the same order. After a move to another registry, it may even misread the older ones.
+	{DoubtMixedSchemas, ofLog, []settles{by(jobreport.Resync)}, nil,
+		"let the source send the older rows again, or adapt your queries to them; then run `compact acknowledge TOPIC mixed_schemas`"},
+
 	{DoubtLostColumn, ofQueries, nil, nil, "check the queries that use the column, then run `compact acknowledge TOPIC lost_column`"},
 }
 

@@ -35,7 +35,8 @@ func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
 		DoubtLaterTime: resync, DoubtReusedColumn: "resync snapshot", DoubtRestored: resync + "export comparison", DoubtDeleteColumn: resync + "column",
 		DoubtFileOrder: resync, DoubtErasedRows: "", DoubtLogGap: "resync!fold=all same-log!fold=all", DoubtUnerased: "", DoubtChanges: "",
 		DoubtOtherColumns: resync, DoubtRemovedFile: "", DoubtRemovedSetting: "", DoubtWrongTable: "", DoubtWrongRows: resync + "comparison audit",
-		DoubtLostUpdate: resync + "snapshot", DoubtEmptiedFolder: resync + "export", DoubtLostColumn: "", "of_a_later_release": "",
+		DoubtLostUpdate: resync + "snapshot", DoubtEmptiedFolder: resync + "export", DoubtMixedSchemas: resync,
+		DoubtLostColumn: "", "of_a_later_release": "",
 	}
 	check := func(d Doubt, repairers string) {
 		for _, rule := range rules {

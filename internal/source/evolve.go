@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -75,10 +76,8 @@ func (g *schemaGuard) changeRows(ctx context.Context, m *manifest.Manifest, own 
 		return m.Last, err
 	}
 	renamed := chain.ApplyToType(stored)
-	for i, f := range stored.Fields {
-		if now := renamed.Fields[i].Name; now != f.Name {
-			g.into.Doubts.Raise(manifest.DoubtLostColumn, "a schema has renamed %q to %q", f.Name, now)
-		}
+	if err := g.doubtRenamedColumns(ctx, stored, renamed); err != nil {
+		return m.Last, err
 	}
 	hasOnlySchemas := len(saved.Ways) == 1 && !saved.Late // other inputs may have columns that no type declares
 	if hasOnlySchemas && !reflect.DeepEqual(renamed, stored) {
@@ -93,6 +92,24 @@ func (g *schemaGuard) changeRows(ctx context.Context, m *manifest.Manifest, own 
 		return m.Last, nil
 	}
 	return moved.Last, nil
+}
+
+// doubtRenamedColumns takes the types before and after a schema. A resync leaves out the new names that its topic has already.
+func (g *schemaGuard) doubtRenamedColumns(ctx context.Context, before, after declared.Type) (err error) {
+	var known declared.Type
+	if of := g.into.Env.ResyncOf; of != nil {
+		if known, err = of.DeclaredTypes(ctx); err != nil {
+			return err
+		}
+	}
+	for i, f := range before.Fields {
+		now := after.Fields[i].Name
+		isKnown := slices.ContainsFunc(known.Fields, func(k declared.Field) bool { return k.Name == now })
+		if now != f.Name && !isKnown {
+			g.into.Doubts.Raise(manifest.DoubtLostColumn, "a schema has renamed %q to %q", f.Name, now)
+		}
+	}
+	return nil
 }
 
 // follow changes the rows of the topic for a newer schema of which the import has no record, and stores it as the newest, together with

@@ -122,6 +122,9 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	return &own
 }
 
+// errSchemaInSplit leaves a change of the newest schema to an ordinary import, because the other tasks of a backfill would not know of it.
+var errSchemaInSplit = fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
+
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	if err := g.into.Env.Schemas.confirm(record.NotesOf(rec).Schema); err != nil {
 		return false, err
@@ -157,30 +160,28 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		}
 		g.doubtStrandedName(g.chainTo(own, own.Rules), newest)
 	}
-	var err error
+	if g.settings.IsSplit && newest != nil && !own.Rules.Equal(newest.Rules) {
+		return false, errSchemaInSplit
+	}
 	switch {
 	case hasOwnPosition(rec):
-		err = g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
+		g.doubtUnchangedRows(m, own, "the source assigns the positions and none is free for changed rows")
 	case mapping.HasFact(facts, mapping.SeveralRecords):
-		err = g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
+		g.doubtUnchangedRows(m, own, "the topic has records of several names, and a row does not show which one it is")
 	case g.changesRows(m, own):
 		return g.into.beginSearch(), nil
-	}
-	if err != nil {
-		return false, err
 	}
 	g.passNewest(rec, own)
 	return true, nil
 }
 
 // doubtUnchangedRows raises a doubt if the earlier rows would have to change for a new schema, which is impossible for some reason.
-func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) error {
+func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Schema, reason string) {
 	earlier := cmp.Or(g.into.Saved.NewestLike(own), new(evolution.Schema))
 	if !g.mayHaveRows(m) || m.IsEventTable() || !own.Rules.AddsTo(earlier.Rules) {
-		return nil
+		return
 	}
-	return g.doubtNewSchema(
-		"older rows lack the aliases and defaults of a new schema, because %s; acknowledge this doubt, or give the records of that schema a new topic", reason)
+	g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "older rows may lack the aliases and defaults of a new schema, because %s", reason)
 }
 
 // renumber reports whether a record is of another registry than the newest schema, which may be nil. Its schema then becomes the first one of
@@ -192,28 +193,18 @@ func (g *schemaGuard) renumber(rec *format.Record, own, newest *evolution.Schema
 	if hasOtherIDs, err := own.HasOtherIDs(newest); !hasOtherIDs || err != nil {
 		return false, err
 	}
-	if own.NeedsOrderWith(newest) {
-		err := g.doubtNewSchema("the registry does not have schema %d as the topic has read it, so the order of the schemas is unknown, "+
-			"and older rows may have other fields than newer ones", newest.ID)
-		if err != nil {
-			return false, err
-		}
+	if g.settings.IsSplit {
+		return false, errSchemaInSplit
+	}
+	if own.Rules != nil || newest.Rules != nil || len(newest.Renames) > 0 {
+		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have schema %d as the topic has read it, so the order of the schemas "+
+			"is unknown. Resync only if the registry has the right schema for the id of each record", newest.ID)
 	}
 	clear(g.rules)
 	own.AddNamesOf(newest)
 	g.into.Saved.SetSchema(own)
 	g.pass(rec, nil)
 	return true, nil
-}
-
-// doubtNewSchema raises a doubt that only the first record of a schema shows. A task of a backfill cannot tell which one that is, so it
-// leaves the record to an ordinary import.
-func (g *schemaGuard) doubtNewSchema(reason string, args ...any) error {
-	if g.settings.IsSplit {
-		return fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
-	}
-	g.into.Doubts.Raise(manifest.DoubtInput, reason, args...)
-	return nil
 }
 
 // doubtStrandedName raises a doubt if a chain cannot rename a field of an older schema, whose values then stay in the wrong column.
@@ -309,7 +300,7 @@ func (g *schemaGuard) pass(rec *format.Record, rules evolution.Chain) {
 	own := record.NotesOf(rec).Schema
 	g.rules[own] = r
 	if saved := g.into.Saved; hasOwnPosition(rec) {
-		saved.Resolutions = saved.Resolutions.With(evolution.Resolution{Digest: own.Digest, From: rec.ID.V, Chain: r.rules})
+		saved.Resolutions = saved.Resolutions.With(own.Digest, rec.ID.V, r.rules)
 	}
 	g.apply(r, rec)
 }

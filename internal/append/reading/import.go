@@ -241,9 +241,7 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 	if i.hasOwnSchema {
 		other.Schema, other.OtherSchemas = i.Schema, i.OtherSchemas
 	}
-	for _, r := range i.Resolutions {
-		other.Resolutions = other.Resolutions.With(r)
-	}
+	other.Resolutions = other.Resolutions.Join(i.Resolutions)
 	i.Memory = other
 	return nil
 }

@@ -63,7 +63,7 @@ type Memory struct {
 	OtherSchemas []*evolution.Schema `json:"other_avro,omitempty"`
 
 	// Resolutions has the aliases and defaults that records with their own positions have got.
-	Resolutions evolution.Resolutions `json:"avro_resolutions,omitempty"`
+	Resolutions evolution.Resolutions `json:"avro_resolutions,omitzero"`
 
 	// EarlierColumns has the lists of Way.Columns with which files were read, one for each length, shortest first; see columns.go.
 	EarlierColumns colname.Lists `json:"earlier_columns,omitempty"`
@@ -150,6 +150,20 @@ func (m Memory) NewestLike(version *evolution.Schema) *evolution.Schema {
 		return m.OtherSchemas[at]
 	}
 	return nil
+}
+
+// WithRecordsOf returns a memory that also has the newest schemas of those records that only another one knows. Without any schema of
+// its own, it stays as it is.
+func (m Memory) WithRecordsOf(other Memory) Memory {
+	if m.Schema == nil || other.Schema == nil {
+		return m
+	}
+	for _, newest := range append([]*evolution.Schema{other.Schema}, other.OtherSchemas...) {
+		if m.NewestLike(newest) == nil {
+			m.OtherSchemas = append(slices.Clip(m.OtherSchemas), newest)
+		}
+	}
+	return m
 }
 
 func hasRules(s *evolution.Schema) bool { return s != nil && s.Rules != nil }

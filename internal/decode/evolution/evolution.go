@@ -66,12 +66,6 @@ func (s *Schema) HasOtherIDs(known *Schema) (bool, error) {
 	return err == nil && digest != known.Digest, err
 }
 
-// NeedsOrderWith reports whether it matters for any row which of two schemas is the later one, or where s lies among the earlier ones.
-func (s *Schema) NeedsOrderWith(newest *Schema) bool {
-	hasRules := s.Rules != nil || newest.Rules != nil
-	return len(newest.Renames) > 0 || (hasRules && s.Digest != newest.Digest)
-}
-
 // IsLike reports whether two schemas are versions of one record.
 func (s *Schema) IsLike(other *Schema) bool {
 	return s.Name == other.Name || slices.Contains(s.FormerNames, other.Name) || slices.Contains(other.FormerNames, s.Name)

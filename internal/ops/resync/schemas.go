@@ -87,7 +87,7 @@ func (p *plan) withKeptRows(ctx context.Context, wanted reading.Memory) (*manife
 	}
 	edit := manifest.Append{After: p.wanted.Last}
 	var err error
-	if edit.Reading, err = wanted.With(wanted.Schema, facts...); err != nil {
+	if edit.Reading, err = wanted.WithRecordsOf(before).With(wanted.Schema, facts...); err != nil {
 		return nil, err
 	}
 	if before.Schema != nil { // after a rename, the types of the scratch topic replace those of the topic

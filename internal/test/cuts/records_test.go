@@ -23,7 +23,7 @@ func versionsOfRecords(names ...string) (schemas []string) {
 }
 
 // avroRecords has three records with three versions each. A late record of an older version must be as the newest version of its own
-// name reads it. The stored rows cannot follow a newer version, so that must be a doubt.
+// name reads it. The stored rows cannot follow a newer version, so that must be a doubt, except in an event table.
 func avroRecords(r *rand.Rand) input {
 	const names, versions = 3, 3
 	var records []record
@@ -38,7 +38,7 @@ func avroRecords(r *rand.Rand) input {
 			version = min(version, newest[name])
 		}
 		if newest[name] > 0 && version > newest[name] {
-			doubts = []manifest.DoubtKind{manifest.DoubtInput}
+			doubts = []manifest.DoubtKind{manifest.DoubtMixedSchemas}
 		}
 		newest[name] = max(newest[name], version)
 
@@ -63,8 +63,12 @@ func avroRecords(r *rand.Rand) input {
 		rows = append(rows, key+"="+row)
 	}
 	slices.Sort(rows)
+	var settings []string
+	if r.IntN(4) == 0 {
+		settings, doubts, rows = []string{"fold: all"}, []manifest.DoubtKind{}, nil
+	}
 	return input{
-		steps: len(records), story: append(lines, carrierKind), doubts: doubts,
+		steps: len(records), story: append(lines, carrierKind), settings: settings, doubts: doubts,
 		rows: func(*world) []string { return rows },
 		start: func(w *world) (string, func(from, to int)) {
 			registry := w.registry(versionsOfRecords("Order", "Refund", "Invoice")...)

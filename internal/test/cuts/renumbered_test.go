@@ -56,16 +56,29 @@ func (v versioned) row(version, later int) map[string]string {
 	return row
 }
 
-// Producers move to another registry, which has some of the versions in their order, under any ids. The rows are then right, or the topic
-// is suspect once. It is not if the ids are the same.
+// Producers move to another registry, which has some of the versions under any ids. The rows are then right, or the topic is suspect once.
+// It is not if the ids are the same. The versions that the topic knows may be registered in any order.
 func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 	t.Parallel()
 	forSeeds(t, tier.Rounds(t, 10, 100, 1000), func(t *testing.T, r *rand.Rand) {
 		versions := drawVersions(r, 5)
 		schemas, newest := versions.schemas(), r.IntN(4)
 		offset, newOffset, first := r.IntN(3), r.IntN(6), r.IntN(newest+1)
-		if r.IntN(4) == 0 {
-			newOffset, first = offset, 0
+		registered := make([]int, len(versions)-first) // versions, in the order of their new ids
+		for i := range registered {
+			registered[i] = first + i
+		}
+		switch r.IntN(4) {
+		case 0:
+			newOffset = offset + first
+		case 1:
+			slices.Reverse(registered[:newest-first+1])
+		}
+		newID := func(version int) int { return newOffset + slices.Index(registered, version) + 1 }
+		hasSameIDs := newID(newest) == offset+newest+1
+		if hasSameIDs { // the newest schema alone identifies a registry
+			slices.Sort(registered)
+			newOffset = offset + first
 		}
 		unused := func(count int) []string {
 			return slices.Repeat([]string{pick(r, "", strings.Replace(rowOfTexts("x"), `"R"`, `"Other"`, 1))}, count)
@@ -79,7 +92,7 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 		for range 6 {
 			version := first + r.IntN(min(newest+2, len(versions))-first)
 			newest = max(newest, version)
-			sent, records = append(sent, version), append(records, versions.record(fmt.Sprint(len(sent)), version, newOffset+version-first+1))
+			sent, records = append(sent, version), append(records, versions.record(fmt.Sprint(len(sent)), version, newID(version)))
 		}
 
 		w := &world{pipelinetest.NewWorld(t, ""), r}
@@ -89,21 +102,25 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 		take(0, moved)
 		w.Must(w.cycle())
 		broker, _, _ := strings.Cut(from, ", registry")
-		w.reads(broker + w.registry(append(unused(newOffset), schemas[first:]...)...) + fold)
-		t.Log(schemas, "sent:", sent, "moved after:", moved, "offsets:", offset, newOffset, "first:", first, fold)
+		newSchemas := unused(newOffset)
+		for _, version := range registered {
+			newSchemas = append(newSchemas, schemas[version])
+		}
+		w.reads(broker + w.registry(newSchemas...) + fold)
+		t.Log(schemas, "sent:", sent, "moved after:", moved, "offsets:", offset, newOffset, "registered:", registered, fold)
 
 		doubts := 0
 		for at := moved; at < len(records); at++ {
 			take(at, at+1)
 			w.kill(r.Int64N(40))
 			w.Must(w.cycle())
-			if strings.Contains(fmt.Sprint(w.outcome("").reasons), "registry") {
+			if w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas) {
 				doubts++
-				_, err := w.Runner.Acknowledge(w.Context(), w.Topic("t"), []manifest.DoubtKind{manifest.DoubtInput})
+				_, err := w.Runner.Acknowledge(w.Context(), w.Topic("t"), []manifest.DoubtKind{manifest.DoubtMixedSchemas})
 				w.Must(err)
 			}
 		}
-		if hasSameIDs := offset == newOffset-first; doubts > 1 || (doubts > 0 && hasSameIDs) {
+		if doubts > 1 || (doubts > 0 && hasSameIDs) {
 			t.Fatalf("%d doubts", doubts)
 		}
 		if doubts == 0 && fold == "" {

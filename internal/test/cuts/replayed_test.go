@@ -189,7 +189,7 @@ func TestANewSchemaTakesNoPositionThatTheSourceAssigns(t *testing.T) {
 		w.Must(w.cycle())
 	}
 	o := w.outcome("")
-	w.Equal("the log and the doubts", []any{o.log, o.doubts}, []any{`[a={"name":"a"} b={"title":"b"}]`, []manifest.DoubtKind{manifest.DoubtInput}})
+	w.Equal("the log and the doubts", []any{o.log, o.doubts}, []any{`[a={"name":"a"} b={"title":"b"}]`, []manifest.DoubtKind{manifest.DoubtMixedSchemas}})
 }
 
 func TestAResyncForgetsTheSchemasOfASourceThatWasReplaced(t *testing.T) {
@@ -268,7 +268,7 @@ func TestRowsThatCannotFollowASchemaAreADoubtOnlyIfTheyWouldChange(t *testing.T)
 						w.Must(w.cycle())
 					}
 				}
-				w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), c.isSuspect)
+				w.Equal("whether the rows are in doubt", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), c.isSuspect)
 			})
 		}
 	}
@@ -295,7 +295,7 @@ func TestTheFirstSchemaOfAvroChangesOrDoubtsTheRowsBeforeItInAnyCut(t *testing.T
 					}
 				}
 				w.Equal("the rows", w.outcome("cur").rows, want)
-				w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), hasPositions)
+				w.Equal("whether the rows are in doubt", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), hasPositions)
 			})
 		}
 	}
@@ -350,10 +350,33 @@ func TestANewRegistryThatNumbersFromOneIsADoubtUntilAResync(t *testing.T) {
 	take(1, 2)
 	w.removeRecordsBefore(1)
 	w.Must(w.cycle())
-	w.Equal("whether the input is in doubt", w.Latest("t").HasDoubt(manifest.DoubtInput), true)
+	w.Equal("whether the rows are in doubt", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), true)
 	w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")[0].Err)
 	take(2, 3)
 	w.Must(w.cycle())
 	w.Equal("the rows", w.outcome("").rows, `[b={"title":"B"} c={"title":"C"}]`)
-	w.Equal("whether it still is", w.Latest("t").HasDoubt(manifest.DoubtInput), false)
+	w.Equal("whether it still is", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), false)
+}
+
+func TestAResyncDoesNotRepeatAnAcknowledgedRename(t *testing.T) {
+	w := newWorld(t, "")
+	w.sends("", []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B")}, rowOfTexts("name"), rowOfTexts("title<name"))(0, 2)
+	w.Must(w.cycle())
+	w.Equal("the doubts after the rename", w.outcome("").doubts, "[lost_column]")
+	_, err := w.Runner.Acknowledge(w.Context(), w.Topic("t"), []manifest.DoubtKind{manifest.DoubtLostColumn})
+	w.Must(err)
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	w.Equal("the doubts after the resync", w.outcome("").doubts, "[]")
+}
+
+func TestAResyncRemembersTheRecordOfAKeptRow(t *testing.T) {
+	w := newWorld(t, "")
+	take := w.sends("", []record{avroRecord("b", 4, "B"), avroRecord("a", 1, "A"), avroRecord("c", 5, "C", "USD")}, versionsOfRecords("Order", "Refund")...)
+	take(0, 2)
+	w.Must(w.cycle())
+	w.removeRecordsBefore(1)
+	w.Must(w.SyncWith(keepsRows, "")[0].Err)
+	take(2, 3)
+	w.Must(w.cycle())
+	w.Equal("whether its new default is a doubt", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), true)
 }
