@@ -44,12 +44,6 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		"regions with equal rows": {
 			[]string{"r=1/dt=2026-03-01/a.csv", customers, "r=2/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
 		},
-		"shops whose numbers look like months": {
-			[]string{"shop=200101/dt=2026-03-01/a.csv", customers, "shop=200102/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
-		},
-		"such shops above the parts of a date": {
-			[]string{"shop=200101/year=2026/month=03/day=01/a.csv", customers, "shop=200102/year=2026/month=03/day=01/a.csv", customers}, keepsAll, "in:6",
-		},
 		"exports below their months": {
 			[]string{"month=2026-03/dt=2026-03-31/a.csv", customers, "month=2026-04/dt=2026-04-01/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},
@@ -73,5 +67,32 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 				t.Errorf("the tables have %s rows; want %s, and %q in the file", got, tt.rows, tt.want)
 			}
 		})
+	}
+}
+
+// Two shops can have equal rows on one day, and numbers that look like dates. Neither is then a later export of the other.
+func TestADraftLosesNoShopInAnyLayout(t *testing.T) {
+	dates := []string{"dt=2026-03-01", "2026-03-01", "2026/03/01", "year=2026/month=03/day=01", "month=2026-03/dt=2026-03-01", "dt=2026-03-01/hour=10", "month=202603"}
+	layouts := []string{"shop=SHOP/DATE/a.csv", "DATE/shop=SHOP/a.csv", "shop=SHOP/DATE/stock_SHOP.csv", "shop=SHOP/till=20010101/DATE/a.csv"}
+	paths := []string{"shop=SHOP/stock_SHOP_2026-03-01.csv"}
+	for _, layout := range layouts {
+		for _, date := range dates {
+			paths = append(paths, strings.Replace(layout, "DATE", date, 1))
+		}
+	}
+	for _, path := range paths {
+		for _, prefix := range []string{"", "20010", "2001010", "DE-20110"} {
+			t.Run(strings.ReplaceAll(path, "SHOP", prefix+"N"), func(t *testing.T) {
+				t.Chdir(t.TempDir())
+				for _, shop := range []string{prefix + "1", prefix + "2"} {
+					name := filepath.Join("in", strings.ReplaceAll(path, "SHOP", shop))
+					must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+					must(t, os.WriteFile(name, []byte("id,name\n1,Ann\n2,Bob\n3,Cy\n"), 0o600))
+				}
+				if text, rows := draftAndSync(t, Request{From: "in"}); fmt.Sprint(rows) != "map[in:6]" {
+					t.Errorf("the tables have %v rows, with the file\n%s", rows, text)
+				}
+			})
+		}
 	}
 }

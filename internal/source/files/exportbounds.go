@@ -35,14 +35,14 @@ type exportBounds struct{ byDate, byLevel string }
 func (b exportBounds) outer() string { return min(b.byDate, b.byLevel) }
 func (b exportBounds) inner() string { return max(b.byDate, b.byLevel) }
 
-const unitPattern = `^(?i:year|month|day|hour|minute)=[0-9]+/$`
+const unitPattern = `^(?i:year|month|day|hour|minute)=`
 
 var (
 	// firstLevel matches the first folder of a path, not counting a year and a month above it.
 	firstLevel = lazy.Regexp(`^(?:(?:year=)?20[0-9]{2}/(?:(?:month=)?[0-9]{1,2}/)?)?[^/]+/`)
 
 	// datePart matches a path element that is a year, names a unit of time, or has a month of a year.
-	datePart = lazy.Regexp(`^(19|20)[0-9]{2}/$|` + unitPattern + `|(^|[^0-9])20[0-9]{2}[-_.]?(0[1-9]|1[0-2])[^0-9]`)
+	datePart = lazy.Regexp(`^(19|20)[0-9]{2}/$|` + unitPattern + `[0-9]+/$|(^|[^0-9])20[0-9]{2}[-_.]?(0[1-9]|1[0-2])[^0-9]`)
 
 	// timeUnit matches a folder that names a unit of time.
 	timeUnit = lazy.Regexp(unitPattern)
@@ -66,14 +66,28 @@ func hasWholeDate(name string) bool {
 	return isoDate().MatchString(name) || yearLastDate().MatchString(name)
 }
 
-// datedFolders returns the elements of a path that have a date, or a part of one. A number such as that in shop=200101/ can look like a
-// month. So beside a whole date, a part counts only if it names its unit, or if that date repeats it.
+// datedFolders returns the elements of a path that are certain to date it. A number such as that in shop=200101/ can look like a date. So an
+// element that names no unit of time counts only if it is the only such one, and if it repeats any year, month or day that others name.
 func datedFolders(name string) []string {
-	return slices.DeleteFunc(elementsOf(name), func(element string) bool {
-		isRepeated := strings.Contains(digitsOf(strings.Replace(name, element, "", 1)), digitsOf(element))
-		isCertain := hasWholeDate(element) || timeUnit().MatchString(element) || isRepeated
-		return !hasDate(element) || (hasWholeDate(name) && !isCertain)
-	})
+	var units, others []string
+	for _, element := range elementsOf(name) {
+		if timeUnit().MatchString(element) {
+			units = append(units, element)
+		} else if hasDate(element) {
+			others = append(others, element)
+		}
+	}
+	if len(others) != 1 {
+		return units
+	}
+	for _, unit := range units {
+		name, value, _ := strings.Cut(strings.ToLower(unit), "=")
+		isRepeated := hasWholeDate(others[0]) && strings.Contains(digitsOf(others[0]), digitsOf(value))
+		if name != "hour" && name != "minute" && !isRepeated {
+			return units
+		}
+	}
+	return append(units, others[0])
 }
 
 func digitsOf(text string) string {
