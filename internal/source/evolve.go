@@ -94,9 +94,9 @@ func (g *schemaGuard) changeRows(ctx context.Context, m *manifest.Manifest, own 
 	return moved.Last, nil
 }
 
-// doubtRenamedColumns takes the types before and after a schema. A resync leaves out the new names that its topic has already.
+// doubtRenamedColumns takes the types before and after a schema. A resync names only those that its topic still has.
 func (g *schemaGuard) doubtRenamedColumns(ctx context.Context, before, after declared.Type) (err error) {
-	var known declared.Type
+	known := before
 	if of := g.into.Env.ResyncOf; of != nil {
 		if known, err = of.DeclaredTypes(ctx); err != nil {
 			return err
@@ -104,8 +104,8 @@ func (g *schemaGuard) doubtRenamedColumns(ctx context.Context, before, after dec
 	}
 	for i, f := range before.Fields {
 		now := after.Fields[i].Name
-		isKnown := slices.ContainsFunc(known.Fields, func(k declared.Field) bool { return k.Name == now })
-		if now != f.Name && !isKnown {
+		isKnown := slices.ContainsFunc(known.Fields, func(k declared.Field) bool { return k.Name == f.Name })
+		if now != f.Name && isKnown {
 			g.into.Doubts.Raise(manifest.DoubtLostColumn, "a schema has renamed %q to %q", f.Name, now)
 		}
 	}

@@ -122,7 +122,7 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	return &own
 }
 
-// errSchemaInSplit leaves a change of the newest schema to an ordinary import, because the other tasks of a backfill would not know of it.
+// errSchemaInSplit leaves new rules and new ids to an ordinary import, because the other tasks of a backfill would not know of them.
 var errSchemaInSplit = fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {

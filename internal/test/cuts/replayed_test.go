@@ -360,9 +360,10 @@ func TestANewRegistryThatNumbersFromOneIsADoubtUntilAResync(t *testing.T) {
 
 func TestAResyncDoesNotRepeatAnAcknowledgedRename(t *testing.T) {
 	w := newWorld(t, "")
-	w.sends("", []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B")}, rowOfTexts("name"), rowOfTexts("title<name"))(0, 2)
+	records := []record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B"), avroRecord("c", 3, "C")}
+	w.sends("", records, rowOfTexts("name"), rowOfTexts("title<name"), rowOfTexts("label<title"))(0, 3)
 	w.Must(w.cycle())
-	w.Equal("the doubts after the rename", w.outcome("").doubts, "[lost_column]")
+	w.Equal("the doubts after the renames", w.outcome("").doubts, "[lost_column]")
 	_, err := w.Runner.Acknowledge(w.Context(), w.Topic("t"), []manifest.DoubtKind{manifest.DoubtLostColumn})
 	w.Must(err)
 	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
@@ -379,4 +380,16 @@ func TestAResyncRemembersTheRecordOfAKeptRow(t *testing.T) {
 	take(2, 3)
 	w.Must(w.cycle())
 	w.Equal("whether its new default is a doubt", w.Latest("t").HasDoubt(manifest.DoubtMixedSchemas), true)
+}
+
+func TestAResyncNamesARenameThatIsNewToItsTopic(t *testing.T) {
+	w := newWorld(t, "")
+	_, from, take := w.compactedKafka([]record{avroRecord("a", 1, "A"), avroRecord("b", 2, "B")}, rowOfTexts("name"), rowOfTexts("title"))
+	w.reads(from)
+	take(0, 2)
+	w.Must(w.cycle())
+	broker, _, _ := strings.Cut(from, ", registry")
+	w.reads(broker + w.registry(rowOfTexts("name"), rowOfTexts("title<name")))
+	w.Must(w.SyncWith(pipeline.Env{Resync: "t"}, "")[0].Err)
+	w.Equal("the doubts", w.outcome("").doubts, "[lost_column]")
 }
