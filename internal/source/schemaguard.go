@@ -118,7 +118,11 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	}
 	own.Restrict(stored)
 	own.Origin = g.into.schemaOrigin
-	g.into.Env.Schemas.relate(&own, g.into.Saved.NewestLike(&own))
+	newest := g.into.Saved.NewestLike(&own)
+	g.into.Env.Schemas.relate(&own, newest)
+	if newest != nil && newest.IsUnnumbered {
+		return own.Unnumbered()
+	}
 	return &own
 }
 
@@ -126,7 +130,7 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 var errSchemaInSplit = fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
-	if err := g.into.Env.Schemas.confirm(record.NotesOf(rec).Schema); err != nil {
+	if err := g.checkIDs(record.NotesOf(rec).Schema); err != nil {
 		return false, err
 	}
 	own, facts := g.schemaOf(rec), g.into.Saved.Findings()
@@ -140,9 +144,6 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 			g.passNewest(rec, own)
 			return true, nil
 		}
-	}
-	if isRenumbered, err := g.renumber(rec, own, newest); isRenumbered || err != nil {
-		return isRenumbered, err
 	}
 	if newest != nil && !own.Follows(newest) {
 		if own.Digest == newest.Digest || (own.ID == newest.ID && own.Rules.Equal(newest.Rules)) {
@@ -184,27 +185,29 @@ func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Sc
 	g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "older rows may lack the aliases and defaults of a new schema, because %s", reason)
 }
 
-// renumber reports whether a record is of another registry than the newest schema, which may be nil. Its schema then becomes the first one of
-// that registry, and no row changes. Pulsar's versions need no check, because its cursor knows its topic.
-func (g *schemaGuard) renumber(rec *format.Record, own, newest *evolution.Schema) (bool, error) {
+// checkIDs makes the topic forget the ids of its schemas if a record is of another registry. Pulsar's versions need that check only in a
+// resync, because a cursor knows its topic.
+func (g *schemaGuard) checkIDs(own *evolution.Schema) error {
+	if err := g.into.Env.Schemas.confirm(own); err != nil {
+		return err
+	}
+	newest := g.into.Saved.NewestLike(own)
 	if newest == nil || g.settings.Format.Schemas == nil {
-		return false, nil
+		return nil
 	}
 	if hasOtherIDs, err := own.HasOtherIDs(newest); !hasOtherIDs || err != nil {
-		return false, err
+		return err
 	}
 	if g.settings.IsSplit {
-		return false, errSchemaInSplit
+		return errSchemaInSplit
 	}
 	if own.Rules != nil || newest.Rules != nil || len(newest.Renames) > 0 {
 		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have schema %d as the topic has read it, so the order of the schemas "+
 			"is unknown. Resync only if the registry has the right schema for the id of each record", newest.ID)
 	}
 	clear(g.rules)
-	own.AddNamesOf(newest)
-	g.into.Saved.SetSchema(own)
-	g.pass(rec, nil)
-	return true, nil
+	g.into.Saved.SetSchema(newest.Unnumbered())
+	return nil
 }
 
 // doubtStrandedName raises a doubt if a chain cannot rename a field of an older schema, whose values then stay in the wrong column.

@@ -22,6 +22,9 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry or its Pulsar topic, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
+	// IsUnnumbered says that the topic has had the ids of several registries. It has none then, and only the rules tell which schema is later.
+	IsUnnumbered bool `json:"unnumbered,omitzero"`
+
 	// Origin identifies the source that has shown this schema and all that it has replaced. Another source may have other schemas, and
 	// other ids. It is empty if there were several sources, or if no sync has read one of the schemas.
 	Origin string `json:"origin,omitempty"`
@@ -66,6 +69,12 @@ func (s *Schema) HasOtherIDs(known *Schema) (bool, error) {
 	return err == nil && digest != known.Digest, err
 }
 
+// Unnumbered returns the schema without its id; see IsUnnumbered.
+func (s Schema) Unnumbered() *Schema {
+	s.ID, s.IsUnnumbered = 0, true
+	return &s
+}
+
 // IsLike reports whether two schemas are versions of one record.
 func (s *Schema) IsLike(other *Schema) bool {
 	return s.Name == other.Name || slices.Contains(s.FormerNames, other.Name) || slices.Contains(other.FormerNames, s.Name)
@@ -91,6 +100,8 @@ func (s *Schema) Follows(other *Schema) bool {
 		return renames
 	case s.ID != other.ID:
 		return s.ID > other.ID
+	case other.IsUnnumbered:
+		return s.Rules.AddsTo(other.Rules)
 	}
 	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
@@ -113,6 +124,9 @@ func (s *Schema) Replace(other *Schema, skipped ...Rename) {
 	s.Renames = skipped
 	if other == nil {
 		return
+	}
+	if other.IsUnnumbered {
+		*s = *s.Unnumbered()
 	}
 	if s.Origin != other.Origin {
 		s.Origin = ""

@@ -58,13 +58,15 @@ const inventedSecret = "invented" // its default, which no row may get
 
 func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 5, 50, 500), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		h := drawKeptRows(&world{pipelinetest.NewWorld(t, ""), r})
 		h.begin()
 		for h.sent < len(h.ids) {
 			h.step()
 		}
-	})
+	}
+	forSeeds(t, tier.Rounds(t, 5, 50, 500), test)
+	withSeed(t, 1050000149, test) // rare: a killed resync leaves the ids of a mirror, and an old version comes first
 }
 
 func drawKeptRows(w *world) *keptRows {

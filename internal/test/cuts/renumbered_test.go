@@ -56,8 +56,8 @@ func (v versioned) row(version, later int) map[string]string {
 	return row
 }
 
-// Producers move to another registry, which has some of the versions under any ids. The rows are then right, or the topic is suspect once.
-// It is not if the ids are the same. The versions that the topic knows may be registered in any order.
+// Producers move to another registry, which has some of the versions under any ids. The rows stay right, and the topic is suspect at most
+// once. It is not if the ids are the same. The versions that the topic knows may be registered in any order.
 func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 	t.Parallel()
 	forSeeds(t, tier.Rounds(t, 10, 100, 1000), func(t *testing.T, r *rand.Rand) {
@@ -123,7 +123,8 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 		if doubts > 1 || (doubts > 0 && hasSameIDs) {
 			t.Fatalf("%d doubts", doubts)
 		}
-		if doubts == 0 && fold == "" {
+		hasEqualVersions := len(slices.Compact(slices.Sorted(slices.Values(schemas)))) < len(schemas) // only an id tells these apart
+		if fold == "" && (doubts == 0 || !hasEqualVersions) {
 			w.hasVersions(versions, sent, newest)
 		}
 	})
