@@ -44,6 +44,10 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		"regions with equal rows": {
 			[]string{"r=1/dt=2026-03-01/a.csv", customers, "r=2/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
 		},
+		"exports whose names repeat their date": {
+			[]string{"2026/dt=2026-03-01/a_20260301.csv", customers, "2026/dt=2026-03-02/a_20260302.csv", customers}, "\n    newest: true\n", "in:3",
+		},
+		"shops without a date": {[]string{"shop=200101/a.csv", customers, "shop=200102/a.csv", customers}, keepsAll, "in:6"},
 		"exports below their months": {
 			[]string{"month=2026-03/dt=2026-03-31/a.csv", customers, "month=2026-04/dt=2026-04-01/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},

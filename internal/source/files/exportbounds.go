@@ -66,28 +66,21 @@ func hasWholeDate(name string) bool {
 	return isoDate().MatchString(name) || yearLastDate().MatchString(name)
 }
 
-// datedFolders returns the elements of a path that are certain to date it. A number such as that in shop=200101/ can look like a date. So an
-// element that names no unit of time counts only if it is the only such one, and if it repeats any year, month or day that others name.
+// datedFolders returns the elements of a path that name a unit of time, or have its date. A shop's number can look like a month or a date.
+// So only a whole date counts, and only if all dates, years and months of the path agree.
 func datedFolders(name string) []string {
-	var units, others []string
-	for _, element := range elementsOf(name) {
-		if timeUnit().MatchString(element) {
-			units = append(units, element)
-		} else if hasDate(element) {
-			others = append(others, element)
+	dates := slices.Concat(isoDate().FindAllString(name, -1), yearLastDate().FindAllString(name, -1))
+	elements, parts := elementsOf(name), dates
+	for _, element := range elements {
+		if lower := strings.ToLower(element); strings.HasPrefix(lower, "year=") || strings.HasPrefix(lower, "month=") {
+			parts = append(parts, element)
 		}
 	}
-	if len(others) != 1 {
-		return units
-	}
-	for _, unit := range units {
-		name, value, _ := strings.Cut(strings.ToLower(unit), "=")
-		isRepeated := hasWholeDate(others[0]) && strings.Contains(digitsOf(others[0]), digitsOf(value))
-		if name != "hour" && name != "minute" && !isRepeated {
-			return units
-		}
-	}
-	return append(units, others[0])
+	disagrees := func(part string) bool { return !strings.Contains(digitsOf(dates[0]), digitsOf(part)) }
+	return slices.DeleteFunc(elements, func(element string) bool {
+		isDate := len(dates) > 0 && hasWholeDate(element) && !slices.ContainsFunc(parts, disagrees)
+		return !isDate && !timeUnit().MatchString(element)
+	})
 }
 
 func digitsOf(text string) string {
