@@ -118,11 +118,7 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	}
 	own.Restrict(stored)
 	own.Origin = g.into.schemaOrigin
-	newest := g.into.Saved.NewestLike(&own)
-	g.into.Env.Schemas.relate(&own, newest)
-	if newest != nil && newest.IsUnnumbered {
-		return own.Unnumbered()
-	}
+	g.into.Env.Schemas.relate(&own, g.into.Saved.NewestLike(&own))
 	return &own
 }
 
@@ -185,8 +181,7 @@ func (g *schemaGuard) doubtUnchangedRows(m *manifest.Manifest, own *evolution.Sc
 	g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "older rows may lack the aliases and defaults of a new schema, because %s", reason)
 }
 
-// checkIDs makes the topic forget the ids of its schemas if a record is of another registry. Pulsar's versions need that check only in a
-// resync, because a cursor knows its topic.
+// checkIDs lets the topic follow a move to another registry. Pulsar's versions need a check only in a resync, because a cursor knows its topic.
 func (g *schemaGuard) checkIDs(own *evolution.Schema) error {
 	if err := g.into.Env.Schemas.confirm(own); err != nil {
 		return err
@@ -195,18 +190,32 @@ func (g *schemaGuard) checkIDs(own *evolution.Schema) error {
 	if newest == nil || g.settings.Format.Schemas == nil {
 		return nil
 	}
-	if hasOtherIDs, err := own.HasOtherIDs(newest); !hasOtherIDs || err != nil {
+	hasMoved, err := own.HasOtherIDs(newest)
+	if err != nil || (!hasMoved && !newest.IsUnnumbered) {
 		return err
 	}
 	if g.settings.IsSplit {
 		return errSchemaInSplit
 	}
-	if own.Rules != nil || newest.Rules != nil || len(newest.Renames) > 0 {
-		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have schema %d as the topic has read it, so the order of the schemas "+
-			"is unknown. Resync only if the registry has the right schema for the id of each record", newest.ID)
+	if hasMoved {
+		newest = newest.Unnumbered()
 	}
-	clear(g.rules)
-	g.into.Saved.SetSchema(newest.Unnumbered())
+	// Without aliases and defaults, the order matters only once another schema is taken for a later one.
+	isUnsure := own.Digest != newest.Digest && own.Follows(newest)
+	if newest.Rules != nil || len(newest.Renames) > 0 {
+		isUnsure = hasMoved
+	}
+	if isUnsure {
+		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have the topic's newest schema under its id, so the order of the "+
+			"schemas is unknown. Resync only if the registry has the right schema for the id of each record")
+	}
+	if own.Digest == newest.Digest {
+		newest = newest.Numbered(own.ID)
+	}
+	if hasMoved || !newest.IsUnnumbered {
+		clear(g.rules)
+		g.into.Saved.SetSchema(newest)
+	}
 	return nil
 }
 

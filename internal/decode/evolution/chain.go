@@ -131,9 +131,13 @@ type Chain []*Rules
 // ChainFrom returns how the newest schema s reads the records of an older one. With isUpdate, missing fields get no defaults; see
 // Rules.ForUpdates.
 func (s *Schema) ChainFrom(older *Schema, isUpdate bool) (chain Chain) {
-	for _, rename := range s.Renames {
+	version, isKnown := s.versionOf(older)
+	lacksID := !isKnown && (older.ID == 0 || s.IsUnnumbered)
+	for i, rename := range s.Renames {
 		isLater := rename.ID > older.ID
-		if older.ID == 0 { // without a registry, a schema is known by its aliases
+		if isKnown {
+			isLater = i >= version.Renames
+		} else if lacksID { // it is known by its aliases
 			isLater = !rename.Rules.Equal(older.Rules.onlyAliases())
 		}
 		if isLater {
@@ -149,7 +153,7 @@ func (s *Schema) ChainFrom(older *Schema, isUpdate bool) (chain Chain) {
 	default:
 		chain = append(chain, s.Rules)
 	}
-	for older.ID == 0 && chain.strands(older.Fields) {
+	for lacksID && chain.strands(older.Fields) {
 		chain = chain[1:]
 	}
 	return chain

@@ -22,9 +22,6 @@ type Schema struct {
 	ID    int    `json:"id,omitzero"`    // in its registry or its Pulsar topic, where later schemas have higher ones; 0: it has none
 	Rules *Rules `json:"rules,omitzero"` // nil: it has neither aliases nor defaults other than null
 
-	// IsUnnumbered says that the topic has had the ids of several registries. It has none then, and only the rules tell which schema is later.
-	IsUnnumbered bool `json:"unnumbered,omitzero"`
-
 	// Origin identifies the source that has shown this schema and all that it has replaced. Another source may have other schemas, and
 	// other ids. It is empty if there were several sources, or if no sync has read one of the schemas.
 	Origin string `json:"origin,omitempty"`
@@ -42,6 +39,10 @@ type Schema struct {
 	// Replaced has the checksums of the rules of the schemas that were the newest before this one.
 	Replaced []uint32 `json:"replaced,omitempty"`
 
+	// Earlier has those schemas for a move to another registry. IsUnnumbered says that this one has no id there yet; see registries.go.
+	Earlier      []Version `json:"earlier,omitempty"`
+	IsUnnumbered bool      `json:"unnumbered,omitzero"`
+
 	// Renames has the aliases of those schemas, the oldest first.
 	Renames []Rename `json:"renames,omitempty"`
 
@@ -55,24 +56,6 @@ type Schema struct {
 	// DigestAt returns the Digest that the registry or the Pulsar topic of this schema has under an id, or 0 if it has no schema of Avro
 	// there. It is nil in a stored schema.
 	DigestAt func(id int) (uint32, error) `json:"-"`
-}
-
-// HasOtherIDs reports whether the source of s lacks a remembered schema under its id. The ids of the two then say nothing about their order.
-func (s *Schema) HasOtherIDs(known *Schema) (bool, error) {
-	switch {
-	case s.ID == 0 || known.ID == 0 || s.DigestAt == nil:
-		return false, nil
-	case s.ID == known.ID:
-		return s.Digest != known.Digest, nil
-	}
-	digest, err := s.DigestAt(known.ID)
-	return err == nil && digest != known.Digest, err
-}
-
-// Unnumbered returns the schema without its id; see IsUnnumbered.
-func (s Schema) Unnumbered() *Schema {
-	s.ID, s.IsUnnumbered = 0, true
-	return &s
 }
 
 // IsLike reports whether two schemas are versions of one record.
@@ -89,7 +72,12 @@ func (s *Schema) IsLike(other *Schema) bool {
 func (s *Schema) Follows(other *Schema) bool {
 	own, others := s.whole(), other.whole()
 	renames, isRenamed := own.renames(others), others.renames(own)
+	replaced, _ := other.versionOf(s)
 	switch {
+	case replaced.IsForeign:
+		return false
+	case other.IsUnnumbered:
+		return s.seemsLaterThan(other)
 	case s.ID <= other.ID && slices.Contains(other.Replaced, s.Rules.checksum()):
 		return false
 	case s.ID < other.ID && (!own.mayRenameAll(others) || others.knowsNewNameOf(own)):
@@ -100,8 +88,6 @@ func (s *Schema) Follows(other *Schema) bool {
 		return renames
 	case s.ID != other.ID:
 		return s.ID > other.ID
-	case other.IsUnnumbered:
-		return s.Rules.AddsTo(other.Rules)
 	}
 	return s.Rules != nil && !s.Rules.Equal(other.Rules)
 }
@@ -121,18 +107,20 @@ func (s *Schema) whole() *Schema {
 
 // Replace notes that s has become the newest schema after another one, which may be nil. skipped are the renames of schemas between them.
 func (s *Schema) Replace(other *Schema, skipped ...Rename) {
-	s.Renames = skipped
+	s.Renames, s.Earlier = skipped, nil
 	if other == nil {
 		return
 	}
 	if other.IsUnnumbered {
-		*s = *s.Unnumbered()
+		other = other.Numbered(s.ID)
 	}
 	if s.Origin != other.Origin {
 		s.Origin = ""
 	}
 	s.Renames = slices.Concat(other.allRenames(), skipped)
 	s.AddNamesOf(other)
+	s.Earlier = append(slices.Clone(other.Earlier), Version{Digest: other.Digest, Renames: len(other.allRenames())})
+	s.Earlier = slices.DeleteFunc(s.Earlier, func(v Version) bool { return v.Digest == s.Digest })
 	s.Replaced = other.Replaced
 	if sum := other.Rules.checksum(); !other.Rules.Equal(s.Rules) && !slices.Contains(s.Replaced, sum) {
 		s.Replaced = append(slices.Clip(s.Replaced), sum)

@@ -60,7 +60,7 @@ func (v versioned) row(version, later int) map[string]string {
 // once. It is not if the ids are the same. The versions that the topic knows may be registered in any order.
 func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 10, 100, 1000), func(t *testing.T, r *rand.Rand) {
+	test := func(t *testing.T, r *rand.Rand) {
 		versions := drawVersions(r, 5)
 		schemas, newest := versions.schemas(), r.IntN(4)
 		offset, newOffset, first := r.IntN(3), r.IntN(6), r.IntN(newest+1)
@@ -127,7 +127,10 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 		if fold == "" && (doubts == 0 || !hasEqualVersions) {
 			w.hasVersions(versions, sent, newest)
 		}
-	})
+	}
+	forSeeds(t, tier.Rounds(t, 10, 100, 1000), test)
+	withSeed(t, 1385, test) // rare: two versions have the same aliases, and one between them has another
+	withSeed(t, 2030, test) // rare: the newest version is replaced before it gets a new id, and a name is used again
 }
 
 // hasVersions checks that row n is that of a record of version sent[n], as the newest one reads it.
@@ -168,4 +171,63 @@ func TestAResyncFromAnotherClusterFollowsOnlyItsSchemas(t *testing.T) {
 		w.Must(w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")[0].Err)
 		w.hasVersions(versions, sent, newest)
 	})
+}
+
+// A move that keeps the order of the ids gives the table that no move gives, or a doubt. If the first record after it has the newest schema,
+// it gives that table anyway. These versions also remove fields, add plain ones and change defaults, and the topic may lack the oldest.
+func TestAMoveInOrderChangesNoRowWithoutADoubt(t *testing.T) {
+	t.Parallel()
+	test := func(t *testing.T, r *rand.Rand) {
+		versions := drawVersions(r, 1)
+		for n := 1; n < 5; n++ {
+			fields := slices.Clone(versions[n-1])
+			plain := avroField{Name: fmt.Sprint("plain", n), Type: "string"}
+			switch last := len(fields) - 1; r.IntN(4) {
+			case 0:
+				fields[last] = plain
+			case 1:
+				fields[last].Default = fmt.Sprint("default ", n)
+			case 2:
+				fields = append(fields, plain)
+			default:
+				fields = evolve(r, fields)
+			}
+			versions = append(versions, fields)
+		}
+		sent := []int{r.IntN(2), r.IntN(3), r.IntN(4)}
+		moved, newest := len(sent), slices.Max(sent)
+		for range 4 {
+			sent = append(sent, pick(r, newest, r.IntN(len(versions))))
+		}
+		t.Log(versions.schemas(), sent)
+
+		read := func(offset int) outcome {
+			var records []record
+			for n, version := range sent {
+				id := version + 1
+				if n >= moved {
+					id += offset
+				}
+				records = append(records, versions.record(fmt.Sprint(n), version, id))
+			}
+			w := &world{pipelinetest.NewWorld(t, ""), r}
+			_, from, take := w.compactedKafka(records, versions.schemas()...)
+			w.reads(from)
+			take(0, moved)
+			w.Must(w.cycle())
+			broker, _, _ := strings.Cut(from, ", registry")
+			w.reads(broker + w.registry(append(make([]string, offset), versions.schemas()...)...))
+			take(moved, len(sent))
+			w.Must(w.cycle())
+			return w.outcome("")
+		}
+		want, got := read(0), read(10)
+		mayDiffer := slices.Contains(got.doubts, manifest.DoubtMixedSchemas) && sent[moved] != newest
+		if !slices.Equal(got.rows, want.rows) && !mayDiffer {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+	forSeeds(t, tier.Rounds(t, 5, 50, 500), test)
+	withSeed(t, 62, test)   // rare: a version from before a rename first appears after the move
+	withSeed(t, 3680, test) // rare: an old version without rules seems later, and the next one has a default
 }
