@@ -48,6 +48,9 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 			[]string{"2026/dt=2026-03-01/a_20260301.csv", customers, "2026/dt=2026-03-02/a_20260302.csv", customers}, "\n    newest: true\n", "in:3",
 		},
 		"shops without a date": {[]string{"shop=200101/a.csv", customers, "shop=200102/a.csv", customers}, keepsAll, "in:6"},
+		"shifts of one day": {
+			[]string{"day=shift1/dt=2026-03-01/a.csv", customers, "day=shift2/dt=2026-03-01/a.csv", customers}, keepsAll, "in:6",
+		},
 		"exports below their months": {
 			[]string{"month=2026-03/dt=2026-03-31/a.csv", customers, "month=2026-04/dt=2026-04-01/a.csv", customers}, "\n    newest: true\n", "in:3",
 		},

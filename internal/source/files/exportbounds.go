@@ -79,7 +79,8 @@ func datedFolders(name string) []string {
 	disagrees := func(part string) bool { return !strings.Contains(digitsOf(dates[0]), digitsOf(part)) }
 	return slices.DeleteFunc(elements, func(element string) bool {
 		isDate := len(dates) > 0 && hasWholeDate(element) && !slices.ContainsFunc(parts, disagrees)
-		return !isDate && !timeUnit().MatchString(element)
+		isUnit := timeUnit().MatchString(element) && hasDate(element)
+		return !isDate && !isUnit
 	})
 }
 
