@@ -198,16 +198,9 @@ func (g *schemaGuard) checkIDs(own *evolution.Schema) error {
 		return errSchemaInSplit
 	}
 	if hasMoved {
+		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have schema %d as the topic has read it, so the order of the schemas "+
+			"is unknown. Resync only if the registry has the right schema for the id of each record", newest.ID)
 		newest = newest.Unnumbered()
-	}
-	// Without aliases and defaults, the order matters only once another schema is taken for a later one.
-	isUnsure := own.Digest != newest.Digest && own.Follows(newest)
-	if newest.Rules != nil || len(newest.Renames) > 0 {
-		isUnsure = hasMoved
-	}
-	if isUnsure {
-		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have the topic's newest schema under its id, so the order of the "+
-			"schemas is unknown. Resync only if the registry has the right schema for the id of each record")
 	}
 	if own.Digest == newest.Digest {
 		newest = newest.Numbered(own.ID)

@@ -51,7 +51,17 @@ func (s *Schema) seemsLaterThan(other *Schema) bool {
 		return renames
 	}
 	isNew := func(name string) bool { return !slices.Contains(others.Fields, name) }
-	return slices.ContainsFunc(own.Fields, isNew) || s.Rules.AddsTo(other.Rules)
+	return slices.ContainsFunc(own.Fields, isNew) || s.Rules.AddsTo(other.Rules) || own.Rules.countReused() > others.Rules.countReused()
+}
+
+// countReused returns how many aliases of top-level fields are the names of other fields, as after a swap. r may be nil.
+func (r *Rules) countReused() (count int) {
+	if r != nil {
+		for _, f := range r.Fields {
+			count += len(f.Reused)
+		}
+	}
+	return count
 }
 
 // versionOf returns what s knows of a schema that it has replaced. It reports false for all others, and if the topic has never moved,

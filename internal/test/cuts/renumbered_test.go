@@ -56,8 +56,8 @@ func (v versioned) row(version, later int) map[string]string {
 	return row
 }
 
-// Producers move to another registry, which has some of the versions under any ids. The rows stay right, and the topic is suspect at most
-// once. It is not if the ids are the same. The versions that the topic knows may be registered in any order.
+// Producers move to another registry, which has some of the versions under any ids. The rows stay right, and the topic is suspect
+// once, unless the ids are the same. The versions that the topic knows may be registered in any order.
 func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 	t.Parallel()
 	test := func(t *testing.T, r *rand.Rand) {
@@ -120,7 +120,7 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 				w.Must(err)
 			}
 		}
-		if doubts > 1 || (doubts > 0 && hasSameIDs) {
+		if doubts > 1 || (doubts == 0) != hasSameIDs {
 			t.Fatalf("%d doubts", doubts)
 		}
 		hasEqualVersions := len(slices.Compact(slices.Sorted(slices.Values(schemas)))) < len(schemas) // only an id tells these apart
@@ -173,8 +173,8 @@ func TestAResyncFromAnotherClusterFollowsOnlyItsSchemas(t *testing.T) {
 	})
 }
 
-// A move that keeps the order of the ids gives the table that no move gives, or a doubt. If the first record after it has the newest schema,
-// it gives that table anyway. These versions also remove fields, add plain ones and change defaults, and the topic may lack the oldest.
+// A move that keeps the order of the ids gives the table that no move gives, if the first record after it has the newest schema.
+// Otherwise it may give another one, under a doubt. These versions also remove fields, add plain ones and change defaults, and the topic may lack the oldest.
 func TestAMoveInOrderChangesNoRowWithoutADoubt(t *testing.T) {
 	t.Parallel()
 	test := func(t *testing.T, r *rand.Rand) {
@@ -230,4 +230,16 @@ func TestAMoveInOrderChangesNoRowWithoutADoubt(t *testing.T) {
 	forSeeds(t, tier.Rounds(t, 5, 50, 500), test)
 	withSeed(t, 62, test)   // rare: a version from before a rename first appears after the move
 	withSeed(t, 3680, test) // rare: an old version without rules seems later, and the next one has a default
+}
+
+func TestASwapRightAfterAMoveStoresNoDroppedValue(t *testing.T) {
+	w := newWorld(t, "")
+	_, from, take := w.compactedKafka([]record{avroRecord("a", 1, "S", "Q"), avroRecord("b", 3, "S", "Q")}, rowOfTexts("secret q"))
+	w.reads(from + ", drop: secret")
+	take(0, 1)
+	w.Must(w.cycle())
+	broker, _, _ := strings.Cut(from, ", registry")
+	w.reads(broker + w.registry("", rowOfTexts("secret q"), rowOfTexts("q<secret secret<q")) + ", drop: secret")
+	take(1, 2)
+	w.Equal("whether the refusal names the rename", strings.Contains(fmt.Sprint(w.cycle()), `renamed "secret" to "q"`), true)
 }
