@@ -13,8 +13,8 @@ import (
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
 //
 // So a change inherits from the newest message of its key, by ids or else by times. Times alone can be wrong, however: a column can go
-// back, and a snapshot row has only the time of its snapshot. Unless ids order the two, the choice of rowBefore stays as a rival, and
-// the row is marked if that would give it other values.
+// back, and a snapshot row has only the time of its snapshot. Unless ids decide, the choice of rowBefore stays as a rival, and the row
+// is marked if that would give it other values.
 type lateEvents struct{ rows []lateRow }
 
 type lateRow struct {
@@ -114,14 +114,15 @@ func (n newest) correct(f *fill) {
 	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
 	isLate := f.source == nil || n.isLaterThan(f.source)
 	isProven := n.hasID() && f.source != nil && f.source.hasID()
-	// Only the time of a column can make a later delete lose. So earlier.readLast does not even look for other lost ones.
-	followsLostDelete := f.source == nil && n.hasID() && !f.hasColumnTime
+	// Only the time of a column can make a later change lose to one with an id. So earlier.readLast does not even look for other messages
+	// that have lost, such as a late delete or a row of an older snapshot.
+	followsLoser := n.hasID() && !f.hasColumnTime
 	switch {
 	case isResent, !isLate:
 	case n.deletes && isProven:
 		f.choice = choice{} // the insert between the two is missing, and the source is of the deleted row
 	case n.deletes:
-	case isProven, followsLostDelete:
+	case isProven, followsLoser:
 		f.choice = choice{source: n.message, trust: certain}
 	case f.source == nil: // the delete that has lost may be a soft one, behind which the column has changed
 		f.source, f.trust, f.isDisputed = n.message, certain, true

@@ -112,9 +112,12 @@ var rareSeeds = map[string][]int{
 		880000066, // an old part grows, and another load follows
 		980000286, // a part that a load in another format has replaced comes back with more rows
 	},
-	"Debezium": {900000277},              // an update lacks a column, and follows an insert that has lost to a delete
-	"aliases":  {880000285},              // a field gets its first name back
-	"mixed":    {1020000045, 1020000148}, // a record with a position is read again after it was stored with a default
+	"Debezium": {
+		900000277,  // an update lacks a column, and follows an insert that has lost to a delete
+		1100000082, // or a snapshot row that has lost to an insert
+	},
+	"aliases": {880000285},              // a field gets its first name back
+	"mixed":   {1020000045, 1020000148}, // a record with a position is read again after it was stored with a default
 }
 
 func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
