@@ -17,7 +17,7 @@ type Version struct {
 // HasOtherIDs reports whether the source of s lacks a remembered schema under its id. The ids of the two then say nothing about their order.
 func (s *Schema) HasOtherIDs(known *Schema) (bool, error) {
 	switch {
-	case s.ID == 0 || known.ID == 0 || s.DigestAt == nil:
+	case s.ID == 0 || known.ID == 0 || known.Digest == 0 || s.DigestAt == nil:
 		return false, nil
 	case s.ID == known.ID:
 		return s.Digest != known.Digest, nil
