@@ -74,5 +74,5 @@ func (f *Form) fits(rec *record.Record) bool {
 		s.Types == rec.Types && s.IsChange == rec.IsChange && s.Timing == rec.Timing && s.MaySkip == rec.MaySkip &&
 		s.IsRespelled == rec.IsRespelled && s.HasSchema == rec.HasSchema && s.Table == rec.Table && s.ColumnsOf == rec.ColumnsOf &&
 		own.IsTimeCut == notes.IsTimeCut && own.HasTypedKeys == notes.HasTypedKeys && own.MayBeEmpty == notes.MayBeEmpty &&
-		own.Schema == notes.Schema && own.Server == notes.Server
+		own.Schema == notes.Schema && own.IsResolved == notes.IsResolved && own.Server == notes.Server
 }
