@@ -122,8 +122,8 @@ func (g *schemaGuard) schemaOf(rec *format.Record) *evolution.Schema {
 	return &own
 }
 
-// errSchemaInSplit leaves new rules and new ids to an ordinary import, because the other tasks of a backfill would not know of them.
-var errSchemaInSplit = fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
+// ErrSchemaInSplit leaves new rules and new ids to an ordinary import, because the other tasks of a backfill would not know of them.
+var ErrSchemaInSplit = fmt.Errorf("%w: their schema of Avro changes", appender.ErrNeedsEarlier)
 
 func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	if err := g.checkIDs(record.NotesOf(rec).Schema); err != nil {
@@ -158,7 +158,7 @@ func (g *schemaGuard) Accepts(_ context.Context, m *manifest.Manifest, rec *form
 		g.doubtStrandedName(g.chainTo(own, own.Rules), newest)
 	}
 	if g.settings.IsSplit && newest != nil && !own.Rules.Equal(newest.Rules) {
-		return false, errSchemaInSplit
+		return false, ErrSchemaInSplit
 	}
 	switch {
 	case hasOwnPosition(rec):
@@ -195,7 +195,7 @@ func (g *schemaGuard) checkIDs(own *evolution.Schema) error {
 		return err
 	}
 	if g.settings.IsSplit {
-		return errSchemaInSplit
+		return ErrSchemaInSplit
 	}
 	if hasMoved {
 		g.into.Doubts.Raise(manifest.DoubtMixedSchemas, "the registry does not have schema %d as the topic has read it, so the order of the schemas "+

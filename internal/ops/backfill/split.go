@@ -265,6 +265,9 @@ func (w *Work) sample(ctx context.Context, first input) (part, error) {
 	env.Stop = func() bool { return true } // after the first commit
 	env.RejectsOf = new(source.RejectsOf)
 	p, err := sampler.stageSplit(ctx, w.topic.Stage(&base, w.Plan.ID, &scratchStore{Store: w.topic.Objects()}), env, first)
+	if errors.Is(err, source.ErrSchemaInSplit) { // release 0.5.0 has planned such a backfill, so it ends early instead
+		return part{}, nil
+	}
 	if errors.Is(err, appender.ErrNeedsEarlier) {
 		return part{}, source.Usagef("the source cannot be backfilled, because %w", err).WithHint("`compact sync` imports it in order")
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -78,4 +79,21 @@ func avroRecords(r *rand.Rand) input {
 			return inFiles(".ndjson", registry, linesOf("", lines))(w)
 		},
 	}
+}
+
+func TestABackfillWhoseFirstRecordsChangeTheirSchemaEndsEarly(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: 's3://in/data/', set: {fold: all}" + w.registry(orderSchemas...))
+	for file := range 4 {
+		var text []byte
+		for _, value := range [][]byte{framed(1, "A"), framed(2, "B", "USD")} {
+			line, _ := json.Marshal(map[string]string{"key": "k", "value": string(value)})
+			text = append(append(text, line...), '\n')
+		}
+		w.put(fmt.Sprintf("data/%d.ndjson", file), text)
+	}
+	w.Plan("t", 2) // it fails the test if it is refused
+	w.backfill(2)
+	log := w.outcome("").log
+	w.Equal("the events", []any{len(log), log[0], log[2]}, []any{8, `k={"name":"A"}`, `k={"name":"A","currency":"EUR"}`})
 }
