@@ -58,3 +58,9 @@ func TestAChangeThatLosesByTheTimeOfAColumnStillSetsTheRowBeforeTheNext(t *testi
 	to.send(update(3, 1, unsent).with(`"at":"2026-01-06"`))
 	to.wantRows("1=B")
 }
+
+func TestAResentChangeInheritsFromItsLatePredecessorInTheSameSegment(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.send(insert(1, 1, "A"), update(3, 1, unsent), update(2, 1, "B"), update(3, 1, unsent))
+	to.wantRows("1=B")
+}
