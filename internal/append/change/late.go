@@ -118,8 +118,6 @@ func (n newest) correct(f *fill) {
 	// that have lost, such as a late delete or a row of an older snapshot.
 	followsLoser := n.hasID() && !f.hasColumnTime
 	switch {
-	case isSameChange(n.message) && !n.deletes && f.source != nil && !f.source.hasID():
-		f.choice = choice{source: n.message, trust: certain} // rowBefore has stopped at a late snapshot row before it reached this copy
 	case isResent, !isLate:
 	case n.deletes && isProven:
 		f.choice = choice{} // the insert between the two is missing, and the source is of the deleted row

@@ -14,11 +14,6 @@ func TestAChangeBehindALateEventInheritsFromTheNewestRow(t *testing.T) {
 			"1=A, 1=A, 1=A",
 		},
 		{"a snapshot row that has lost", []event{insert(2, 1, "B"), snapshot(1, 1, "A"), update(3, 1, unsent)}, "1=B, 1=A, 1=B"},
-		{
-			"a change that is resent behind such a row",
-			[]event{insert(2, 1, "B"), update(3, 1, unsent), snapshot(1, 1, "A"), update(3, 1, unsent)},
-			"1=B, 1=B, 1=A, 1=B",
-		},
 	})
 }
 
