@@ -12,6 +12,7 @@ type message struct {
 	previous *message         // of the same key; nil if there is none, or if it has not been read
 
 	deletes   bool
+	takesTime bool // it is a delete of the segment that gets the event time of its row; the null after a delete event gets none
 	exactness segments.Exactness
 
 	readers int32 // that still need the value
@@ -37,6 +38,14 @@ func (m *message) isAfter(other *message) bool {
 	return other.time != fold.Untimed && other.time.Before(m.time)
 }
 
+// isNewerThan is isAfter for a topic with order=event_time, where a message without a time is older than all that have one.
+func (m *message) isNewerThan(other *message) bool {
+	if m.hasID() && other.hasID() {
+		return m.isAfter(other)
+	}
+	return other.time.Before(m.time)
+}
+
 // trust says how sure it is that a message has the unsent columns of a change.
 type trust int
 
@@ -55,7 +64,8 @@ type choice struct {
 	source *message // nil if there is not even a guess
 	trust  trust
 
-	needsOlder bool // the messages have ended before they decided
+	preceding  *message // the older message that the change, or the delete of its key update, directly follows; it may be a delete
+	needsOlder bool     // the messages have ended before they decided
 }
 
 // rowBefore chooses the message from which a change takes its unsent columns. last is the last message of the key that the row had
@@ -111,6 +121,9 @@ func rowBefore(change, last *message, isMove bool) choice {
 		isNext = isConfirmed
 	}
 	c := choice{source: guess, needsOlder: m == nil}
+	if isNext {
+		c.preceding = m
+	}
 	switch {
 	case m != nil && !m.deletes && isNext:
 		c.source, c.trust = m, certain

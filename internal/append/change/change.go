@@ -9,6 +9,7 @@
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
 //	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
+//	losers.go    reads those that have lost under order=event_time
 //	nulls.go     leaves the null after a delete out of an event table
 //	truncate.go  the keys that a TRUNCATE deletes
 //	times.go     doubts about event times

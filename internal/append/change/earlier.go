@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -43,6 +44,10 @@ type key struct {
 	winner     *message // what the key holds in the compacted view, or nil
 	winnerAt   segments.Position
 	winnerTxn  segments.Null[segments.TxnID] // only while that is open
+
+	// Under order=event_time: the winner, or a later change that has lost to it.
+	newest   *message
+	newestAt segments.Position
 }
 
 // view is what the stage reads of a topic. An open transaction is usually that of the import itself.
@@ -68,14 +73,13 @@ func (k *key) addRow(m *message) {
 	}
 }
 
-// hasLateFill reports whether an incomplete row of the segment is older than the winner of its key.
-func (k *key) hasLateFill() bool {
-	for m := k.lastRow; m != nil && m.row != stored; m = m.previous {
-		if m.fill != nil && k.winner.isAfter(m) {
-			return true
-		}
+// messages returns the linked messages in the order of their arrival.
+func (k *key) messages() (linked []*message) {
+	for m := cmp.Or(k.lastRow, k.lastStored); m != nil; m = m.previous {
+		linked = append(linked, m)
 	}
-	return false
+	slices.Reverse(linked)
+	return linked
 }
 
 // setLastStored makes a message the only stored one that is known.
@@ -173,13 +177,9 @@ func (e *earlier) openTxnOf(ctx context.Context, m *segments.Message) (txn segme
 	return txn, err
 }
 
-// readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.
-//
-// Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
-// It can also lose to a message without an id: the null of a resent delete, which has won with the time of its row, or a snapshot row,
-// which has the time of its snapshot. hasIDs says that an incomplete row has an id, and so could tell that. A change that is late
-// itself may follow one that has lost to any winner.
-func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, hasIDs bool) error {
+// readLast sets the last stored message of some keys, in a topic that orders by position. That is their winner, unless the fold has let
+// later messages lose.
+func (e *earlier) readLast(ctx context.Context, keys []*key) error {
 	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
 		return err
 	}
@@ -190,35 +190,21 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, has
 			open = append(open, k)
 		}
 	}
-	rule, isFoldedAsSet := fold.Of(e.version.Settings), e.version.IsFoldedAsSet()
-	keepsFirst := rule.Keeps() && !rule.ByEvent()
+	keepsFirst, isFoldedAsSet := fold.Of(e.version.Settings).Keeps(), e.version.IsFoldedAsSet()
 	if keepsFirst && isFoldedAsSet {
 		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.deletes })
-	} else if isFoldedAsSet && !rule.ByEvent() {
+	} else if isFoldedAsSet {
 		return nil
-	} else if isFoldedAsSet && !hasColumnTimes {
-		open = slices.DeleteFunc(open, func(k *key) bool {
-			if k.winner.hasID() {
-				return !k.hasLateFill()
-			}
-			return !k.winner.deletes && !hasIDs
-		})
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
 		if err != nil {
 			return err
 		}
-		open = slices.DeleteFunc(open, func(k *key) bool {
-			return k.lastStored != k.winner || k.winnerAt.EntryPosition().After(segment.Range.Through)
-		})
+		open = slices.DeleteFunc(open, func(k *key) bool { return k.lastStored != k.winner || k.hasWonAfter(segment) })
 		if len(open) == 0 {
 			break
 		}
-		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool {
-			oldest := segment.Info.MinEvent
-			return rule.ByEvent() && isFoldedAsSet && oldest.Valid && oldest.V > k.winner.time.Millis
-		})
-		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
+		for m, err := range e.messagesOf(ctx, segment, open) {
 			if err != nil {
 				return err
 			}
@@ -240,43 +226,8 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, has
 	return nil
 }
 
-// endWithTimedDelete returns those of some keys whose last message with an event time is a delete, in a topic with order=event_time.
-// That is their winner, or a later message that has lost to it, which lies in a segment with a time that is not after the winner's.
-func (e *earlier) endWithTimedDelete(ctx context.Context, keys []*key) (deleted []*key, _ error) {
-	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
-		return nil, err
-	}
-	open := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return k.winner == nil })
-	keys = slices.Clone(open)
-	lastDeletes := make(map[*key]bool) // of the keys with a message that has lost
-	for segment, err := range e.version.OriginalsBackward(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		open = slices.DeleteFunc(open, func(k *key) bool {
-			_, isFound := lastDeletes[k]
-			return isFound || k.winnerAt.EntryPosition().After(segment.Range.Through)
-		})
-		if len(open) == 0 {
-			break
-		}
-		oldest := segment.Info.MinEvent
-		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool { return !oldest.Valid || oldest.V > k.winner.time.Millis })
-		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
-			if err != nil {
-				return nil, err
-			}
-			if k := e.keys[string(m.Key)]; m.Position.After(k.winnerAt) && m.EventTime.Valid {
-				lastDeletes[k] = m.Kind == segments.KindTombstone
-			}
-		}
-	}
-	return slices.DeleteFunc(keys, func(k *key) bool {
-		if deletes, hasLost := lastDeletes[k]; hasLost {
-			return !deletes
-		}
-		return !k.winner.deletes || k.winner.time == fold.Untimed
-	}), nil
+func (k *key) hasWonAfter(original *manifest.Segment) bool {
+	return k.winnerAt.EntryPosition().After(original.Range.Through)
 }
 
 // readExpiredDeletes sets the last stored message of the keys whose delete has left the compacted view, but not the log. It follows
@@ -308,10 +259,12 @@ func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segment
 	return nil
 }
 
+func (e *earlier) isTrimmed() bool { return e.version != nil && !e.version.RetainedAfter.IsNone() }
+
 // mayHaveTrimmed reports whether a trim may have removed a copy of a change. No message is published before its change,
 // and a trim by age takes none that is younger than the retention, even if a lagging partition has left older ones in the log.
 func (e *earlier) mayHaveTrimmed(id segments.ChangeID) bool {
-	if e.version == nil || e.version.RetainedAfter.IsNone() {
+	if !e.isTrimmed() {
 		return false
 	}
 	oldest := e.version.OriginalTotals().MinPublish
@@ -331,40 +284,49 @@ func (e *earlier) readOlder(ctx context.Context, open func() []*key) error {
 		if err != nil || len(keys) == 0 {
 			return err
 		}
-		wanted := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return !k.oldestAt.EntryPosition().After(segment.Range.After) })
-		type span struct {
-			first, last *message
-			firstAt     segments.Position
+		hasSome, err := e.linkOlder(ctx, segment, keys)
+		if err != nil {
+			return err
 		}
-		found := make(map[*key]span)
-		for m, err := range e.messagesOf(ctx, segment, wanted) {
-			if err != nil {
-				return err
-			}
-			k := e.keys[string(m.Key)]
-			if !m.Position.Before(k.oldestAt) {
-				continue
-			}
-			older, err := e.keep(m)
-			if err != nil {
-				return err
-			}
-			s, isKnown := found[k]
-			if !isKnown {
-				s = span{first: older, firstAt: m.Position}
-			}
-			older.previous, s.last = s.last, older
-			found[k] = s
-		}
-		for k, s := range found {
-			k.oldest.previous = s.last
-			k.oldest, k.oldestAt = s.first, s.firstAt
-		}
-		if len(found) > 0 {
+		if hasSome {
 			keys = next()
 		}
 	}
 	return nil
+}
+
+// linkOlder links the messages of an original that lie before the oldest linked ones of some keys, and reports whether there were any.
+func (e *earlier) linkOlder(ctx context.Context, original *manifest.Segment, keys []*key) (hasSome bool, _ error) {
+	wanted := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return !k.oldestAt.EntryPosition().After(original.Range.After) })
+	type span struct {
+		first, last *message
+		firstAt     segments.Position
+	}
+	found := make(map[*key]span)
+	for m, err := range e.messagesOf(ctx, original, wanted) {
+		if err != nil {
+			return false, err
+		}
+		k := e.keys[string(m.Key)]
+		if !m.Position.Before(k.oldestAt) {
+			continue
+		}
+		older, err := e.keep(m)
+		if err != nil {
+			return false, err
+		}
+		s, isKnown := found[k]
+		if !isKnown {
+			s = span{first: older, firstAt: m.Position}
+		}
+		older.previous, s.last = s.last, older
+		found[k] = s
+	}
+	for k, s := range found {
+		k.oldest.previous = s.last
+		k.oldest, k.oldestAt = s.first, s.firstAt
+	}
+	return len(found) > 0, nil
 }
 
 // messagesOf yields the messages that an original has of some keys, in order, without the aborted ones.

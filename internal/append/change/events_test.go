@@ -38,6 +38,8 @@ type event struct {
 	doc   string
 	more  string // further members of the row, each after a comma
 	noLSN bool
+
+	earlier int // how many milliseconds its time lies before that of its step
 }
 
 func insert(step, id int, doc string) event { return event{op: "c", step: step, id: id, doc: doc} }
@@ -80,7 +82,7 @@ func (e event) String() string {
 	if e.noLSN {
 		lsn = "null"
 	}
-	source := fmt.Sprintf(`{"connector":"postgresql","table":"docs","ts_ms":%d,"lsn":%s,"snapshot":"%t"}`, timeOf(e.step), lsn, e.op == "r")
+	source := fmt.Sprintf(`{"connector":"postgresql","table":"docs","ts_ms":%d,"lsn":%s,"snapshot":"%t"}`, timeOf(e.step-e.earlier), lsn, e.op == "r")
 	return fmt.Sprintf(`{"key":%s,"value":{"op":%q,"after":%s,"source":%s}}`, key, e.op, after, source)
 }
 

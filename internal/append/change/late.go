@@ -1,144 +1,238 @@
 package change
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// lateEvents handles the events that arrive after later ones of their key, which order=event_time allows. rowBefore takes such an
-// event for the beginning of a resent stream. It is none if the next change skips the newer messages:
+// Under order=event_time, an event may arrive after later ones of its key. rowBefore takes it for the beginning of a resent stream.
+// It is none if the next change skips the newer messages:
 //
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
+//	2 3 1 3      the same with a resent 3
 //
-// So a change inherits from the newest message of its key, by ids or else by times. Times alone can be wrong, however: a column can go
-// back, and a snapshot row has only the time of its snapshot. Unless ids decide, the choice of rowBefore stays as a rival, and the row
-// is marked if that would give it other values.
-type lateEvents struct{ rows []lateRow }
+// So a change inherits from the newest message that precedes it in the database, which a timeline finds. Times alone can be wrong,
+// however: a column can go back, and a snapshot row has only the time of its snapshot. Unless ids decide, the choice of rowBefore stays
+// as a rival, and the row is marked if that would give it other values.
+//
+// The result depends only on the messages of the key, not on which of them are stored. The log is read wherever it could change it.
 
-type lateRow struct {
-	*message
-	key       *key
-	isAborted bool
-	takesTime bool // it is a delete that gets the event time of its row; the null after a delete event gets none
-}
-
-// newest is the message of a key that no other one is known to follow in the database.
-type newest struct {
-	*message
-	since segments.Instant // its event time, or the one that it takes
-}
-
-// correct changes the sources that have come late.
-func (l *lateEvents) correct(ctx context.Context, e *earlier) error {
+// readLate comes before rowBefore. It reads how the stored messages of each key end, and gives deletes the times that they will be stored with.
+func (u *unsent) readLate(ctx context.Context) error {
 	var keys []*key
-	for _, row := range l.rows {
-		if hasKnownPlace(row.fill) {
-			keys = append(keys, row.fill.from)
-		}
+	for _, f := range u.fills {
+		keys = append(keys, f.keys()...)
 	}
-	if err := e.lookUp(ctx, keys); err != nil {
+	if err := u.earlier.lookUp(ctx, keys); err != nil {
 		return err
 	}
-	byKey := make(map[*key]newest)
-	for _, k := range keys {
-		if k.winner != nil {
-			byKey[k] = newest{k.winner, k.winner.time}
+	needsLosers := make(map[*key]bool)
+	for _, f := range u.fills {
+		for _, k := range f.keys() {
+			needsLosers[k] = needsLosers[k] || k.winner != nil && !f.followsOnly(k.winner)
 		}
 	}
-	deletedBy := make(map[*message]newest) // the row that each delete has found; a null has that of its delete event
-	for _, row := range l.rows {
-		if f := row.fill; hasKnownPlace(f) && !f.IsInsert {
-			byKey[f.from].correct(f)
+	for k := range needsLosers {
+		timeDeletes(k)
+	}
+	return u.earlier.readLosers(ctx, needsLosers, slices.ContainsFunc(u.fills, func(f *fill) bool { return f.hasColumnTime }))
+}
+
+// keys returns the key of a row, and its old one if that is another.
+func (f *fill) keys() []*key {
+	if f.from == nil || f.from == f.own {
+		return []*key{f.own}
+	}
+	return []*key{f.own, f.from}
+}
+
+// followsOnly reports whether the messages that have lost to a winner cannot matter to a change.
+func (f *fill) followsOnly(winner *message) bool {
+	return !f.hasColumnTime && f.hasID() == winner.hasID() && f.mayFollow(winner)
+}
+
+// mayFollow reports whether a message can be the one before a change. A delete without an id tells nothing: it may have the time of
+// any row that it has met, or belong to the key update itself.
+func (f *fill) mayFollow(m *message) bool {
+	isNull := m.deletes && !m.hasID()
+	return !isNull && !f.isCopy(m) && !m.isNewerThan(f.message)
+}
+
+func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
+
+// timeDeletes gives the deletes of the segment that lack a time that of their row, as held will.
+func timeDeletes(k *key) {
+	held := fold.Untimed
+	if k.winner != nil {
+		held = k.winner.time
+	}
+	for _, m := range k.messages() {
+		if m.takesTime {
+			m.time = held
 		}
-		if row.isAborted {
-			continue
-		}
-		held := byKey[row.key]
-		byKey[row.key] = held.add(row)
-		if row.deletes && held.message != nil && held.deletes {
-			held = deletedBy[held.message]
-		}
-		if row.deletes {
-			deletedBy[row.message] = held
+		if held.Before(m.time) {
+			held = m.time
 		}
 	}
-	for _, row := range l.rows {
-		f := row.fill
-		if !hasKnownPlace(f) || !f.IsInsert || f.trust != certain {
+}
+
+// correctLate comes after rowBefore, and changes the sources that have come late.
+func (u *unsent) correctLate(ctx context.Context) error {
+	fillsAfter := make(map[*message][]*fill)
+	keys := make(map[*key]bool)
+	since := make(map[*key]segments.Instant)
+	for _, f := range u.fills {
+		arrived := f.arrivedAfter()
+		if arrived == nil {
 			continue
 		}
-		if moved := deletedBy[f.last]; moved.message != nil && !moved.isLaterThan(f.message) {
-			moved.correct(f)
+		fillsAfter[arrived] = append(fillsAfter[arrived], f)
+		keys[f.from] = true
+		winner := f.from.winner
+		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
+			continue
+		}
+		if time, isSet := since[f.from]; !isSet || arrived.time.Before(time) {
+			since[f.from] = arrived.time
+		}
+	}
+	if err := u.earlier.readSince(ctx, since); err != nil {
+		return err
+	}
+	isTrimmed := u.earlier.isTrimmed()
+	for k := range keys {
+		var line timeline
+		for _, m := range slices.Concat(k.unlinked(), k.messages()) {
+			line.add(m)
+			for _, f := range fillsAfter[m] {
+				line.correct(f, isTrimmed)
+			}
+			delete(fillsAfter, m)
 		}
 	}
 	return nil
 }
 
-// hasKnownPlace reports whether a row is incomplete, and has an id or a time that tells its place among the changes of a known key.
-func hasKnownPlace(f *fill) bool {
-	return f != nil && f.from != nil && (f.hasID() || f.time != fold.Untimed)
-}
-
-// add returns the newest message after another one has arrived.
-func (n newest) add(row lateRow) newest {
-	m := row.message
+// arrivedAfter returns the last message that counts for a row: the one before it, or before the delete of its key update.
+// It is nil if there is none, or if the row has neither an id nor a time that tells its place.
+func (f *fill) arrivedAfter() *message {
 	switch {
-	case n.message == nil:
-	case row.takesTime:
-		return newest{m, n.since}
-	case n.isLaterThan(m):
-		return n
+	case f.from == nil, !f.hasID() && f.time == fold.Untimed:
+		return nil
+	case f.IsInsert:
+		return f.preceding
 	}
-	return newest{m, m.time}
+	return cmp.Or(f.last, f.from.lastStored)
 }
 
-func (n newest) isLaterThan(m *message) bool {
-	if n.hasID() && m.hasID() {
-		return n.isAfter(m)
-	}
-	return m.time.Before(n.since)
+// maySearch reports whether the choice for a row can be corrected although the row is late or resent itself. Other such rows have
+// found their copy or are marked, or no id could tell them from a resent stream.
+func (f *fill) maySearch() bool {
+	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
-// correct makes the newest message the source of a row, if the chosen one may be older.
-func (n newest) correct(f *fill) {
-	if n.message == nil || n.message == f.source {
+// timeline is the messages of a key that have arrived so far.
+type timeline struct {
+	byTime []*message // equal times are in the order of arrival, so the last one is the winner
+	newest *message   // the winner, or a later change that has lost to it by the time of a column
+}
+
+func (t *timeline) add(m *message) {
+	at := t.countThrough(m.time)
+	if at == len(t.byTime) || m.isNewerThan(t.newest) {
+		t.newest = m
+	}
+	t.byTime = slices.Insert(t.byTime, at, m)
+}
+
+// countThrough returns how many messages have at most a time.
+func (t *timeline) countThrough(time segments.Instant) int {
+	n, _ := slices.BinarySearchFunc(t.byTime, time, func(m *message, time segments.Instant) int {
+		if time.Before(m.time) {
+			return 1
+		}
+		return -1
+	})
+	return n
+}
+
+// search returns the message with the latest time that a change may follow, unless that is older than the one before its arrival.
+// It also returns the first copy of the change that has a later place.
+func (t *timeline) search(f *fill) (found, copied *message) {
+	end := len(t.byTime)
+	if !f.hasColumnTime {
+		end = t.countThrough(f.time)
+	}
+	since := f.arrivedAfter().time
+	for _, m := range slices.Backward(t.byTime[:end]) {
+		switch {
+		case m.time.Before(since):
+			return nil, copied
+		case f.mayFollow(m):
+			return m, copied
+		case f.isCopy(m) && !m.deletes:
+			copied = m
+		}
+	}
+	return nil, copied
+}
+
+// correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
+func (t *timeline) correct(f *fill, isTrimmed bool) {
+	switch {
+	case !f.IsInsert && !f.hasID() && !f.hasColumnTime:
+		f.followAlways(t.newest)
+	case f.mayFollow(t.newest):
+		f.follow(t.newest)
+	case f.maySearch():
+		found, copied := t.search(f)
+		if found != nil {
+			f.follow(found)
+		}
+		if f.rival == nil && (f.hasColumnTime || isTrimmed) { // the copy may have had a source that times do not find
+			f.rival = copied
+		}
+	}
+}
+
+// follow makes a message the source of a row, if the chosen one may be older.
+func (f *fill) follow(newest *message) {
+	chosen := f.source
+	if f.IsInsert && f.preceding.deletes {
+		chosen = nil
+	}
+	if chosen != nil && (f.isCopy(chosen) || !newest.isNewerThan(chosen)) {
 		return
 	}
-	if !f.hasID() && !f.hasColumnTime {
-		n.replaceSource(f)
-		return
-	}
-	isSameChange := func(m *message) bool { return m != nil && f.hasID() && m.id == f.id }
-	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
-	isLate := f.source == nil || n.isLaterThan(f.source)
-	isProven := n.hasID() && f.source != nil && f.source.hasID()
-	// Only the time of a column can make a later change lose to one with an id. So earlier.readLast does not even look for other messages
-	// that have lost, such as a late delete or a row of an older snapshot.
-	followsLoser := n.hasID() && !f.hasColumnTime
+	hasProof := newest.hasID() && chosen != nil && chosen.hasID()
+	// Only the time of a column can make a later change lose to one with an id. Without any ids, times are all that there is.
+	isProven := hasProof || !f.hasColumnTime && (newest.hasID() || !f.hasID())
 	switch {
-	case isResent, !isLate:
-	case n.deletes && isProven:
-		f.choice = choice{} // the insert between the two is missing, and the source is of the deleted row
-	case n.deletes:
-	case isProven, followsLoser:
-		f.choice = choice{source: n.message, trust: certain}
-	case f.source == nil: // the delete that has lost may be a soft one, behind which the column has changed
-		f.source, f.trust, f.isDisputed = n.message, certain, true
+	case newest.deletes && isProven:
+		f.source, f.trust = nil, guessed // the insert between the two is missing, and the source is of the deleted row
+	case newest.deletes:
+		f.isDisputed = true
+	case isProven:
+		f.source, f.trust = newest, certain
+	case chosen == nil: // the delete that has lost may be a soft one, behind which the column has changed
+		f.source, f.trust, f.isDisputed = newest, certain, true
 	default:
-		f.source, f.rival = n.message, f.source
+		f.source, f.rival = newest, chosen
 	}
 }
 
-// replaceSource is for a log without ids. A resent stream cannot be told from late events there, so the newest message always counts.
-func (n newest) replaceSource(f *fill) {
+// followAlways is for a log without ids. A resent stream cannot be told from late events there, so the newest message always counts.
+func (f *fill) followAlways(newest *message) {
 	switch {
-	case n.deletes:
+	case newest.deletes:
 		f.choice = choice{}
-	case n.isLaterThan(f.message):
-		f.choice = choice{source: n.message, trust: overlapping}
+	case newest.isNewerThan(f.message):
+		f.choice = choice{source: newest, trust: overlapping}
 	default:
-		f.choice = choice{source: n.message, trust: certain}
+		f.choice = choice{source: newest, trust: certain}
 	}
 }

@@ -1,6 +1,11 @@
 package change_test
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+)
 
 var byEventTime = []string{"order=event_time"}
 
@@ -38,9 +43,8 @@ func TestALateChangeInheritsFromTheLateOneBeforeItInAnySegment(t *testing.T) {
 }
 
 func TestAKeyUpdateBehindALateEventMovesTheNewestRow(t *testing.T) {
-	to := newTopic(t, byEventTime...)
-	to.send(update(2, 1, "B"), insert(1, 1, "A"), remove(3, 1), null(1), insert(3, 2, unsent))
-	to.wantRows("2=B")
+	events := []event{update(2, 1, "B"), insert(1, 1, "A"), remove(3, 1), null(1), insert(3, 2, unsent)}
+	inEachLayout(t, byEventTime, events, func(to *topic) { to.wantRows("2=B") })
 }
 
 func TestAChangeThatLosesByTheTimeOfAColumnStillSetsTheRowBeforeTheNext(t *testing.T) {
@@ -54,8 +58,38 @@ func TestAChangeThatLosesByTheTimeOfAColumnStillSetsTheRowBeforeTheNext(t *testi
 	to.wantRows("1=B")
 }
 
-func TestAResentChangeInheritsFromItsLatePredecessorInTheSameSegment(t *testing.T) {
+func TestAResentChangeInheritsFromTheNewestRowBeforeIt(t *testing.T) {
+	again := update(3, 1, unsent)
+	checkLogs(t, byEventTime, []logCase{
+		{"behind an older snapshot row", []event{insert(2, 1, "B"), again, snapshot(1, 1, "A"), again}, "1=B, 1=B, 1=A, 1=B"},
+		{"behind an older change", []event{update(2, 1, "B"), again, insert(1, 1, "A"), again}, "1=B, 1=B, 1=A, 1=B"},
+		{"behind its late predecessor", []event{insert(1, 1, "A"), again, update(2, 1, "B"), again}, "1=A, 1=A, 1=B, 1=B"},
+		{"behind a newer snapshot row", []event{insert(1, 1, "A"), again, snapshot(2, 1, "B"), again}, "1=A, 1=A, 1=B, 1=B"},
+	})
+}
+
+func TestAResentChangeIsMarkedIfItDiffersFromACopyWhoseSourceIsTrimmed(t *testing.T) {
+	for doc, want := range map[string]string{"A": "1 inexact, 2=C", "B": "1=B, 2=C"} {
+		to := newTopic(t, "order=event_time", "retention=1h")
+		to.send(update(2, 1, "B"), update(3, 1, unsent))
+		to.Now = to.Now.Add(48 * time.Hour)
+		to.send(insert(4, 2, "C"))
+		to.compact()
+		_, err := compactor.Trim(t.Context(), to.Topic.Topic, compactor.Job{})
+		to.Must(err)
+
+		to.send(insert(1, 1, doc), update(3, 1, unsent))
+		to.wantRows(want)
+	}
+}
+
+func TestAChangeInheritsFromTheLatestOneThatHasLostByTheTimeOfAColumn(t *testing.T) {
 	to := newTopic(t, byEventTime...)
-	to.send(insert(1, 1, "A"), update(3, 1, unsent), update(2, 1, "B"), update(3, 1, unsent))
-	to.wantRows("1=B")
+	to.settings.Format.EventTime = "at"
+	to.Now = to.Now.Add(time.Minute)
+	to.send(insert(1, 1, "A").with(`"at":"2026-01-05"`))
+	to.send(update(3, 1, "C").with(`"at":"2026-01-03"`))
+	to.send(update(2, 1, "B").with(`"at":"2026-01-04"`))
+	to.send(update(4, 1, unsent).with(`"at":"2026-01-06"`))
+	to.wantRows("1=C")
 }

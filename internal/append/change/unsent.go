@@ -20,13 +20,12 @@ import (
 // A source usually lies before its row. But the insert of a key update can arrive before its delete, and so before the last
 // changes of the old key. Such sources are read ahead.
 type unsent struct {
-	earlier *earlier
-	late    *lateEvents                        // nil unless the topic orders by event time
-	rows    []*message                         // by their numbers; nil for those that no incomplete row can depend on
-	deletes map[segments.ChangeID]*keyedDelete // the first one with each id
-	fills   []*fill
-
-	hasColumnTimes bool // an incomplete row has its event time from a column
+	earlier  *earlier
+	byEvent  bool                               // the topic orders by event time; see late.go
+	rows     []*message                         // by their numbers; nil for those that no incomplete row can depend on
+	deletes  map[segments.ChangeID]*keyedDelete // the last one with each id
+	unpaired map[segments.ChangeID][]*fill      // the inserts of key updates that follow no delete in the segment
+	fills    []*fill
 
 	reason       string // of the first marked row
 	isLogInexact bool   // see overlapping
@@ -51,7 +50,7 @@ type fill struct {
 	last *message
 
 	choice
-	rival      *message // another message that may be the row before the change, or nil; see lateEvents
+	rival      *message // another message that may be the row before the change, or nil; see late.go
 	isDisputed bool     // a late event may have left other values than the source has
 	sent       *value   // only if it was read ahead
 	state      fillState
@@ -66,11 +65,10 @@ const (
 )
 
 func newUnsent(e *earlier, rule fold.Rule) *unsent {
-	u := &unsent{earlier: e, deletes: make(map[segments.ChangeID]*keyedDelete)}
-	if rule.ByEvent() {
-		u.late = new(lateEvents)
+	return &unsent{
+		earlier: e, byEvent: rule.ByEvent(),
+		deletes: make(map[segments.ChangeID]*keyedDelete), unpaired: make(map[segments.ChangeID][]*fill),
 	}
-	return u
 }
 
 func (u *unsent) isEmpty() bool { return len(u.fills) == 0 }
@@ -109,7 +107,7 @@ func (u *unsent) chooseKeys(ctx context.Context, rows appender.Rows) error {
 }
 
 // index takes the next row of the segment. An aborted row is completed, but is not the source of another one.
-// takesTime is that of lateRow.
+// takesTime is that of message.
 func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool) {
 	k := u.earlier.keys[string(row.Key)]
 	if row.Key == nil || k == nil {
@@ -117,6 +115,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool)
 		return
 	}
 	m := new(messageOf(&row.Message, number))
+	m.takesTime = takesTime
 	u.rows = append(u.rows, m)
 	if o := row.Omission; o != nil {
 		m.fill = &fill{message: m, Omission: o, own: k, hasColumnTime: row.Timing == format.TimingOfColumn}
@@ -130,30 +129,34 @@ func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool)
 			m.fill.last = m.fill.from.lastRow
 		}
 		u.fills = append(u.fills, m.fill)
-		u.hasColumnTimes = u.hasColumnTimes || m.fill.hasColumnTime
-	}
-	if u.late != nil {
-		u.late.rows = append(u.late.rows, lateRow{m, k, isAborted, takesTime})
+		if o.IsInsert && m.hasID() {
+			u.pair(m.fill)
+		}
 	}
 	if isAborted {
 		return
 	}
 	k.addRow(m)
-	if m.deletes && m.hasID() && u.deletes[m.id] == nil {
-		u.deletes[m.id] = &keyedDelete{m, k}
+	if m.deletes && m.hasID() {
+		u.addDelete(&keyedDelete{m, k})
 	}
 }
 
 // plan chooses the source of each incomplete row, and reads the values that the second pass cannot supply in time.
 func (u *unsent) plan(ctx context.Context, rows appender.Rows) error {
-	if err := u.pairKeyUpdates(ctx); err != nil {
+	if err := u.pairWithStored(ctx); err != nil {
 		return err
+	}
+	if u.byEvent {
+		if err := u.readLate(ctx); err != nil {
+			return err
+		}
 	}
 	if err := u.chooseSources(ctx); err != nil {
 		return err
 	}
-	if u.late != nil {
-		if err := u.late.correct(ctx, u.earlier); err != nil {
+	if u.byEvent {
+		if err := u.correctLate(ctx); err != nil {
 			return err
 		}
 	}
@@ -168,21 +171,29 @@ func (u *unsent) plan(ctx context.Context, rows appender.Rows) error {
 	return u.readAhead(ctx, rows)
 }
 
-// pairKeyUpdates finds the old key of each insert by the delete that has its id. That is preferred to the header of the insert,
-// which files lack, and which spells dates and decimals in its own way.
-func (u *unsent) pairKeyUpdates(ctx context.Context) error {
-	unpaired := make(map[segments.ChangeID][]*fill)
-	for _, f := range u.fills {
-		if !f.IsInsert || !f.hasID() {
-			continue
-		}
-		if d := u.deletes[f.id]; d != nil {
-			f.from, f.last = d.key, d.message
-		} else {
-			unpaired[f.id] = append(unpaired[f.id], f)
+// pair finds the old key of an insert by the delete that has its id: the last one before it, or else the next one. That is preferred to the
+// header of the insert, which files lack, and which spells dates and decimals in its own way.
+func (u *unsent) pair(f *fill) {
+	if d := u.deletes[f.id]; d != nil {
+		f.from, f.last = d.key, d.message
+	} else {
+		u.unpaired[f.id] = append(u.unpaired[f.id], f)
+	}
+}
+
+// addDelete notes a delete with an id.
+func (u *unsent) addDelete(d *keyedDelete) {
+	if u.deletes[d.id] == nil {
+		for _, f := range u.unpaired[d.id] {
+			f.from, f.last = d.key, d.message // unless the log has an earlier one
 		}
 	}
-	return u.earlier.searchDeletes(ctx, unpaired, func(k *key, fills []*fill) {
+	u.deletes[d.id] = d
+}
+
+// pairWithStored looks in the log for the deletes of the inserts that the segment has no earlier delete for.
+func (u *unsent) pairWithStored(ctx context.Context) error {
+	return u.earlier.searchDeletes(ctx, u.unpaired, func(k *key, fills []*fill) {
 		for _, f := range fills {
 			f.from, f.last = k, nil
 		}
@@ -205,9 +216,10 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 			needed = append(needed, f.own)
 		}
 	}
-	hasIDs := slices.ContainsFunc(open, (*fill).hasID)
-	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes, hasIDs); err != nil {
-		return err
+	if !u.byEvent { // or readLate has read them
+		if err := u.earlier.readLast(ctx, needed); err != nil {
+			return err
+		}
 	}
 	unknown := make(map[*key]segments.Millis)
 	for _, f := range slices.Backward(open) { // so the first change of a key counts
@@ -222,8 +234,7 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 		return err
 	}
 	for _, f := range u.fills {
-		// A key update that is sent again may no longer find its old row, after a trim for example.
-		if copied := f.own.lastStored; f.trust != certain && copied != nil && f.hasID() && copied.id == f.id && !copied.deletes {
+		if copied := u.lastCopy(f); f.trust != certain && copied != nil {
 			f.choice = choice{source: copied, trust: certain}
 		}
 		if f.trust == overlapping && f.needsOlder && f.hasID() && u.earlier.mayHaveTrimmed(f.id) {
@@ -235,6 +246,19 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// lastCopy returns the copy of a change that its key has just had, or nil. A key update that is sent again may not find its old row.
+// After a trim that is usual, so the resent messages before it do not hide a stored copy then.
+func (u *unsent) lastCopy(f *fill) *message {
+	last := f.previous
+	if u.earlier.isTrimmed() && (last == nil || !f.isCopy(last)) {
+		last = f.own.lastStored
+	}
+	if last == nil || last.deletes || !f.isCopy(last) {
+		return nil
+	}
+	return last
 }
 
 // choose applies the rule to the messages that are known, and reports whether older ones could change the choice.
@@ -322,7 +346,8 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 			return nil, err
 		}
 		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		f.isDisputed = !partial.HaveSameMembers(value, other)
+		isEmptyCopy := f.isCopy(f.rival) && f.rival.exactness == segments.Incomplete
+		f.isDisputed = f.isDisputed || !isEmptyCopy && !partial.HaveSameMembers(value, other)
 	}
 	switch {
 	case hasInherited && f.isDisputed:

@@ -1,0 +1,227 @@
+package change_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "the first seed of the streams with late events")
+	seedCount = flag.Int("seeds", 0, "how many of those streams are tried; 0 leaves that to the tier")
+)
+
+// sent is an event of a stream, with what the database knows about it.
+type sent struct {
+	event
+	trueDoc string
+	from    int // the key that the row had before the change
+	follows int // the step of the change that has made that row
+}
+
+// stream is what a topic with order=event_time receives.
+type stream struct {
+	events []sent
+
+	hasIDs, hasColumnTime bool
+	hasTies               bool // several changes have the same time
+	goesBack              bool // the time of the column
+	isOrdered             bool // it has no late event and no snapshot, but the connector may have restarted
+}
+
+// drawStream draws the changes of two keys, and then delays and resends some, and adds rows of snapshots.
+func drawStream(random *rand.Rand) (s stream) {
+	oneIn := func(n int) bool { return random.IntN(n) == 0 }
+	s = stream{hasIDs: !oneIn(5), hasColumnTime: oneIn(3), hasTies: oneIn(4), isOrdered: oneIn(6)}
+	s.goesBack = s.hasColumnTime && oneIn(2)
+	steps, snapshots := s.drawSteps(random)
+
+	restart := 1 + random.IntN(len(steps))
+	arrivals := slices.Concat(steps[:restart], steps[random.IntN(restart+1):])
+	for !s.isOrdered && !oneIn(5) {
+		i := random.IntN(len(arrivals))
+		step := arrivals[i]
+		switch random.IntN(4) {
+		case 0:
+			arrivals = slices.Delete(arrivals, i, i+1)
+		case 1:
+			step, i = snapshots[random.IntN(len(snapshots))], 0
+		}
+		arrivals = slices.Insert(arrivals, i+random.IntN(len(arrivals)-i+1), step)
+	}
+	s.events = slices.Concat(arrivals...)
+	return s
+}
+
+// drawSteps returns the events of each change, which have even steps, and the rows that a snapshot could have read in between.
+func (s *stream) drawSteps(random *rand.Rand) (steps, snapshots [][]sent) {
+	type row struct {
+		doc        string
+		step, time int
+	}
+	table := make(map[int]row)
+	stamp := func(e event, time int) event {
+		e.noLSN = !s.hasIDs
+		if s.hasTies {
+			e.earlier = e.step % 6
+		}
+		return e.with(fmt.Sprintf(`"at":"2026-01-01T00:00:%02dZ"`, time))
+	}
+	for step, last := 2, 2*(3+random.IntN(6)); step <= last; step += 2 {
+		id := 1 + random.IntN(5)/4
+		was, exists := table[id]
+		_, isOtherTaken := table[3-id]
+		now := row{fmt.Sprint("doc", step), step, step}
+		if s.goesBack {
+			now.time = random.IntN(step)
+		}
+		var events []sent
+		add := func(e event) { events = append(events, sent{stamp(e, now.time), now.doc, id, was.step}) }
+		switch action := random.IntN(8); {
+		case !exists:
+			add(insert(step, id, now.doc))
+			table[id] = now
+		case action <= 1:
+			add(update(step, id, now.doc))
+			table[id] = now
+		case action == 2:
+			if random.IntN(3) > 0 { // or Kafka's compaction has left only the null
+				add(remove(step, id))
+			}
+			add(null(id))
+			delete(table, id)
+		case action == 3 && !isOtherTaken:
+			now.doc = was.doc
+			add(remove(step, id))
+			add(null(id))
+			add(insert(step, 3-id, unsent))
+			delete(table, id)
+			table[3-id] = now
+		default:
+			now.doc = was.doc
+			add(update(step, id, unsent))
+			table[id] = now
+		}
+		steps = append(steps, events)
+		for id := 1; id <= 2; id++ {
+			if r, exists := table[id]; exists {
+				snapshots = append(snapshots, []sent{{event: stamp(snapshot(step+1, id, r.doc), r.time), trueDoc: r.doc}})
+			}
+		}
+	}
+	return steps, snapshots
+}
+
+// store sends the stream to a new topic. cutsAfter says whether an input ends, and whether a compaction follows it.
+func (s *stream) store(t *testing.T, cutsAfter func() (cuts, compacts bool)) *topic {
+	to := newTopic(t, byEventTime...)
+	to.Now = to.Now.Add(time.Minute) // no event is published before its change
+	if s.hasColumnTime {
+		to.settings.Format.EventTime = "at"
+	}
+	var input []event
+	for i, e := range s.events {
+		input = append(input, e.event)
+		cuts, compacts := cutsAfter()
+		if cuts || i == len(s.events)-1 {
+			to.send(input...)
+			input = nil
+		}
+		if cuts && compacts {
+			to.compact()
+		}
+	}
+	return to
+}
+
+// provable reports for each event whether the earlier ones show its doc: the row before the change has arrived, and was provable
+// itself. A row that has no id, or lies before a snapshot row, may take its doc from any later one that has arrived.
+func (s *stream) provable() []bool {
+	isProvable := make([]bool, len(s.events))
+	for i, e := range s.events {
+		var hasRowBefore, mayTakeLater bool
+		for j, before := range s.events[:i] {
+			switch {
+			case before.id != e.from:
+			case before.step > e.step:
+				mayTakeLater = mayTakeLater || before.op == "r" || !s.hasIDs
+			case before.step == e.step: // without ids, a copy looks like an earlier change with the same time
+				mayTakeLater = mayTakeLater || !s.hasIDs && !isProvable[j]
+			case before.step == e.follows && before.doc != "":
+				hasRowBefore = isProvable[j]
+			}
+		}
+		isProvable[i] = e.doc != unsent || hasRowBefore && !mayTakeLater
+	}
+	return isProvable
+}
+
+func (s *stream) String() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "ids %t, column %t, ties %t, back %t:", s.hasIDs, s.hasColumnTime, s.hasTies, s.goesBack)
+	for _, e := range s.events {
+		fmt.Fprintf(&text, "\n  %1s step %d key %d %s%s", e.op, e.step, e.id, strings.Replace(e.doc, unsent, "unsent", 1), e.more)
+	}
+	return text.String()
+}
+
+// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark. Only
+// times tell which event is late, so nothing is promised for late events if those tie or go back. But no result may depend on the cuts.
+func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
+	seeds := *seedCount
+	if seeds == 0 {
+		seeds = tier.Rounds(t, 60, 600, 6000)
+	}
+	proved := 0
+	for i := range seeds {
+		seed := *firstSeed + uint64(i)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			s := drawStream(random)
+			whole := s.store(t, func() (bool, bool) { return false, false })
+			proved += s.wantRightOrMarked(t, whole)
+
+			outcome := func(to *topic) string {
+				return fmt.Sprint(to.describe(to.Originals()), "; rows ", to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtLostValue))
+			}
+			want := outcome(whole)
+			for _, oneIn := range []int{1, 2, 4} {
+				cut := s.store(t, func() (bool, bool) { return random.IntN(oneIn) == 0, random.IntN(4) == 0 })
+				if got := outcome(cut); got != want {
+					t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &s, oneIn, got, want)
+				}
+			}
+		})
+	}
+	if seeds >= 60 && proved < seeds/2 {
+		t.Errorf("only %d inherited docs were compared with the database", proved)
+	}
+}
+
+// wantRightOrMarked compares the log with the database, and returns how many inherited docs were right.
+func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
+	isCertain := s.isOrdered && s.hasIDs
+	if !isCertain && (s.hasTies || s.goesBack) {
+		return 0
+	}
+	log, isProvable := to.Originals(), s.provable()
+	for i, e := range s.events {
+		got := to.describe(log[i : i+1])
+		switch {
+		case e.doc != unsent:
+		case got == fmt.Sprintf("%d=%s", e.id, e.trueDoc):
+			right++
+		case isCertain, isProvable[i] && log[i].Exactness == segments.Exact:
+			t.Fatalf("%s\nevent %d is stored as %s, and the database had %s", s, i+1, got, e.trueDoc)
+		}
+	}
+	return right
+}

@@ -1,0 +1,168 @@
+package change
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Under order=event_time, the compacted view lacks the messages that have lost. The functions here find them in the log. They read only
+// the segments whose times allow that.
+
+// readLosers is readLast for that order. It takes the winner for the last message of the keys that are false in needsLosers.
+//
+// hasColumnTimes says that a change can lose although it is later than the winner. The newest one is then looked for, too. No message
+// is published before its change, so that search ends at the segments that were published before the newest change so far.
+func (e *earlier) readLosers(ctx context.Context, needsLosers map[*key]bool, hasColumnTimes bool) error {
+	if len(needsLosers) == 0 {
+		return nil
+	}
+	isFoldedAsSet := e.version.IsFoldedAsSet()
+	var open []*key
+	for k, isNeeded := range needsLosers {
+		if k.winner == nil {
+			continue
+		}
+		k.setLastStored(k.winner, k.winnerAt)
+		k.newest, k.newestAt = k.winner, k.winnerAt
+		if isNeeded || !isFoldedAsSet {
+			open = append(open, k)
+		}
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			mayHaveNewer := hasColumnTimes && k.newest.hasID() && segment.Info.MaxPublish >= k.newest.id.Time
+			return k.hasWonAfter(segment) || k.lastStored != k.winner && !mayHaveNewer
+		})
+		if len(open) == 0 {
+			break
+		}
+		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool {
+			oldest := segment.Info.MinEvent
+			return isFoldedAsSet && oldest.Valid && oldest.V > k.winner.time.Millis
+		})
+		if err := e.readLosersOf(ctx, segment, mayHaveLost); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readLosersOf keeps the messages of an original that are the last or the newest of their key so far.
+func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, keys []*key) error {
+	for m, err := range e.messagesOf(ctx, original, keys) {
+		if err != nil {
+			return err
+		}
+		k := e.keys[string(m.Key)]
+		isLast := m.Position.After(k.oldestAt)
+		isNewest := m.Position.After(k.winnerAt) && new(messageOf(m, stored)).isNewerThan(k.newest)
+		if !isLast && !isNewest {
+			continue
+		}
+		loser, err := e.keep(m)
+		if err != nil {
+			return err
+		}
+		if isLast {
+			k.setLastStored(loser, m.Position)
+		}
+		if isNewest {
+			k.newest, k.newestAt = loser, m.Position
+		}
+	}
+	return nil
+}
+
+// unlinked returns the winner of a key and its newest loser, as far as they lie before the linked messages.
+func (k *key) unlinked() (known []*message) {
+	if k.winner != nil && k.winnerAt.Before(k.oldestAt) {
+		known = append(known, k.winner)
+	}
+	if k.newest != k.winner && k.newestAt.Before(k.oldestAt) {
+		known = append(known, k.newest)
+	}
+	return known
+}
+
+// readSince links older messages of some keys, until the rest of the log has only event times before that of the key.
+func (e *earlier) readSince(ctx context.Context, since map[*key]segments.Instant) error {
+	if len(since) == 0 {
+		return nil
+	}
+	var latest []segments.Millis // of each original and all before it, from the last to the first
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		latest = append(latest, math.MinInt64)
+		if time := segment.Info.MaxEvent; time.Valid {
+			latest[len(latest)-1] = time.V
+		}
+	}
+	for i := len(latest) - 2; i >= 0; i-- {
+		latest[i] = max(latest[i], latest[i+1])
+	}
+	open := slices.Collect(maps.Keys(since))
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool { return latest[0] < since[k].Millis })
+		if len(open) == 0 {
+			break
+		}
+		if _, err := e.linkOlder(ctx, segment, open); err != nil {
+			return err
+		}
+		latest = latest[1:]
+	}
+	return nil
+}
+
+// endWithTimedDelete returns those of some keys whose last message with an event time is a delete, in a topic with order=event_time.
+// That is their winner, or a later message that has lost to it, which lies in a segment with a time that is not after the winner's.
+func (e *earlier) endWithTimedDelete(ctx context.Context, keys []*key) (deleted []*key, _ error) {
+	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	open := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return k.winner == nil })
+	keys = slices.Clone(open)
+	lastDeletes := make(map[*key]bool) // of the keys with a message that has lost
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		open = slices.DeleteFunc(open, func(k *key) bool {
+			_, isFound := lastDeletes[k]
+			return isFound || k.hasWonAfter(segment)
+		})
+		if len(open) == 0 {
+			break
+		}
+		oldest := segment.Info.MinEvent
+		mayHaveLost := slices.DeleteFunc(slices.Clone(open), func(k *key) bool { return !oldest.Valid || oldest.V > k.winner.time.Millis })
+		for m, err := range e.messagesOf(ctx, segment, mayHaveLost) {
+			if err != nil {
+				return nil, err
+			}
+			if k := e.keys[string(m.Key)]; m.Position.After(k.winnerAt) && m.EventTime.Valid {
+				lastDeletes[k] = m.Kind == segments.KindTombstone
+			}
+		}
+	}
+	return slices.DeleteFunc(keys, func(k *key) bool {
+		if deletes, hasLost := lastDeletes[k]; hasLost {
+			return !deletes
+		}
+		return !k.winner.deletes || k.winner.time == fold.Untimed
+	}), nil
+}
