@@ -60,11 +60,14 @@ func initOptions() []source.Definition {
 	})
 }
 
-// isForOtherBroker reports whether an option belongs to a kind of broker that the source is not. Its variable
-// must stay out of the file, or else every sync would need it.
-func isForOtherBroker(option, from string) bool {
+// isForOtherServer reports whether an option belongs to a kind of broker that the source is not, or to a registry that it lacks.
+// Its variable must stay out of the file, or else every sync would need it.
+func isForOtherServer(s *program.Session, option string) bool {
+	if option == "registry-secret" {
+		return !s.Flags.IsSet("registry")
+	}
 	broker, _, _ := strings.Cut(option, "-")
-	scheme, _, isAddress := strings.Cut(strings.ToLower(from), "://")
+	scheme, _, isAddress := strings.Cut(strings.ToLower(s.Args[0]), "://")
 	return (broker == "kafka" || broker == "pulsar") && (!isAddress || !strings.HasPrefix(scheme, broker))
 }
 
@@ -79,7 +82,7 @@ func runInit(ctx context.Context, s *program.Session) error {
 	}
 	request := scaffold.Request{MaxMemory: maxMemory, From: s.Args[0], Store: s.Flags.String("store"), Topic: s.Flags.String("topic")}
 	for _, d := range initOptions() {
-		if s.IsTyped(d.Name) || s.Flags.IsSet(d.Name) && !isForOtherBroker(d.Name, request.From) {
+		if s.IsTyped(d.Name) || s.Flags.IsSet(d.Name) && !isForOtherServer(s, d.Name) {
 			request.Options = append(request.Options, scaffold.Option{Name: d.Name, Values: s.OptionValues(d)})
 		}
 	}
