@@ -28,6 +28,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/publish"
 )
 
 // Job is the audit of one table.
@@ -140,7 +141,8 @@ type run struct {
 	table  *table
 	result Result
 
-	isStopped bool // the topic no longer follows its source
+	published publish.Result // of the publish that came before this try, if any
+	isStopped bool           // the topic no longer follows its source
 
 	seen       *manifest.Manifest // the latest version when the comparison began
 	wrongTable *Differences       // against the compacted view; nil: there are none
@@ -154,10 +156,11 @@ func Run(ctx context.Context, j Job) (Result, error) {
 	r := &run{Job: j}
 	err := r.compare(ctx)
 	if err == errStale {
-		if _, err = j.Jobs.Publish(ctx, j.Topic, j.publishOptions()); err != nil {
+		var published jobs.Published
+		if published, err = j.Jobs.Publish(ctx, j.Topic, j.publishOptions()); err != nil {
 			return Result{}, err
 		}
-		r = &run{Job: j}
+		r = &run{Job: j, published: published.Result}
 		err = r.compare(ctx)
 	}
 	if err == nil && r.result.any() {
@@ -181,7 +184,7 @@ func (j Job) publishOptions() jobs.PublishOptions {
 }
 
 func (r *run) compare(ctx context.Context) (err error) {
-	r.table, r.seen, err = openTable(ctx, r.Job)
+	r.table, r.seen, err = r.openTable(ctx)
 	if err != nil {
 		return err
 	}
@@ -204,7 +207,7 @@ func (r *run) compare(ctx context.Context) (err error) {
 
 // checkUndisturbed returns a conflict if differences may be the work of an erasure or a purge, which delete files at once.
 func (r *run) checkUndisturbed(ctx context.Context) error {
-	now, m, err := openTable(ctx, r.Job)
+	now, m, err := r.openTable(ctx)
 	if err != nil {
 		return err
 	}

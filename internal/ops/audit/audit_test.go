@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/ops/audit"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -138,5 +139,21 @@ func TestTheStoredReasonOfADoubtHasNoKey(t *testing.T) {
 	f.audit()
 	if doubts := f.Head().Doubts; len(doubts) != 1 || strings.Contains(doubts[0].Reason, "example.com") {
 		t.Errorf("got %+v", doubts)
+	}
+}
+
+func TestATableIsAuditedAfterATrimOfMessagesThatChangedNoRow(t *testing.T) {
+	f := newFixture(t, "retention=1h")
+	f.sync(ann, bob)
+	f.sync(deletion(7))
+	f.sync(deletion(8))
+	f.Now = f.Now.Add(48 * time.Hour)
+	_, err := compactor.Trim(t.Context(), f.Topic.Topic, compactor.Job{})
+	f.Must(err)
+	f.wantAudit("against=source rows=2")
+
+	f.source.changes[0] = row(1, "ann", 11)
+	if r := f.audit(); r.State != "different" {
+		t.Errorf("the audit has missed a changed row: %+v", r)
 	}
 }

@@ -35,8 +35,8 @@ type table struct {
 var errStale = fmt.Errorf("%w: the table is behind its topic", manifest.ErrConflict)
 
 // openTable returns the newest version of the table, and one of the topic that is not older.
-func openTable(ctx context.Context, j Job) (_ *table, latest *manifest.Manifest, err error) {
-	t := new(table)
+func (r *run) openTable(ctx context.Context) (_ *table, latest *manifest.Manifest, err error) {
+	t, j := new(table), r.Job
 	t.place, t.options, err = j.Jobs.OpenTable(ctx, j.Topic, j.publishOptions())
 	if errors.Is(err, publish.ErrInconsistent) {
 		return nil, nil, errStale
@@ -62,7 +62,11 @@ func openTable(ctx context.Context, j Job) (_ *table, latest *manifest.Manifest,
 	case manifest.Version(s.Basis.Version) > latest.Version:
 		return nil, nil, publish.ErrOtherHistory
 	}
-	t.basis, err = basisOf(ctx, j.Topic, manifest.Version(t.snapshot.Basis.Version), latest)
+	version := manifest.Version(t.snapshot.Basis.Version)
+	if p := r.published; p.State == publish.StateAlreadyPublished && p.TableVersion == t.snapshot.Version {
+		version = max(version, p.Version) // that publish has left no trace in the table
+	}
+	t.basis, err = basisOf(ctx, j.Topic, version, latest)
 	if err != nil {
 		return nil, nil, err
 	}
