@@ -94,10 +94,8 @@ func drawDisorderedStream(r *rand.Rand) disorderedStream {
 	switch {
 	case s.isOvertaken:
 		s.events = append(slices.Insert(s.events, 1+r.IntN(len(s.events)), insert), deleted)
-	case s.disorder == inOrder:
-		s.events = append(s.events, deleted, insert)
 	default:
-		s.events = append(s.events, deleted+insert) // see the undetected cases in docs/reference/cdc.md
+		s.events = append(s.events, deleted, insert)
 	}
 	return s
 }
@@ -173,15 +171,12 @@ func TestTheListedCasesOfLateEventsAreStillUndetected(t *testing.T) {
 	const trim = "trim"
 	update := func(doc string, second, lsn int64) string { return changeEvent("u", doc, 1000*second, lsn) }
 	snapshot := changeEvent("r", "old", 10_000, 1)
-	deleted := asDelete(changeEvent("d", "", 30_000, 30))
-	inserted := strings.Replace(changeEvent("c", unsentValue, 30_000, 30), `"id":1`, `"id":2`, 1)
 	for name, imports := range map[string][]string{
-		"the update comes first":  {update("old", 1, 1), update(unsentValue, 3, 3), update("new", 2, 2)},
-		"no id":                   {snapshot, update("new", 5, 0), update(unsentValue, 20, 0)},
-		"trimmed":                 {snapshot, update("new", 5, 5), trim, update(unsentValue, 20, 20)},
-		"the clock goes back":     {update("old", 5, 1), update("new", 4, 2), update(unsentValue, 7, 3)},
-		"an older change follows": {snapshot, update("new", 3, 3), update("old", 2, 2), update(unsentValue, 20, 4)},
-		"a key update is cut":     {update("new", 2, 2) + update("old", 1, 1) + deleted, inserted},
+		"the update comes first": {update("old", 1, 1), update(unsentValue, 3, 3), update("new", 2, 2)},
+		"no id":                  {snapshot, update("new", 5, 0), update(unsentValue, 20, 0)},
+		"trimmed":                {snapshot, update("new", 5, 5), trim, update(unsentValue, 20, 20)},
+		"the clock goes back":    {update("old", 5, 1), update("new", 4, 2), update(unsentValue, 7, 3)},
+		"a late change ties":     {update("new", 2, 2), update("old", 2, 1), update(unsentValue, 3, 3)},
 	} {
 		s := spelledTopic{newAgingTopic(t, "order=event_time", "retention=1h")}
 		for _, events := range imports {

@@ -30,6 +30,9 @@ func messageOf(m *segments.Message, row int) message {
 
 func (m *message) hasID() bool { return m.id != segments.ChangeID{} }
 
+// isNull reports whether m is a delete without an id, which has no place among the changes. It may have the time of any row that it has met.
+func (m *message) isNull() bool { return m.deletes && !m.hasID() }
+
 // isAfter reports whether the database is known to have made m after another change. Without ids, only event times can tell.
 func (m *message) isAfter(other *message) bool {
 	if m.hasID() && other.hasID() {
@@ -102,7 +105,7 @@ func rowBefore(change, last *message, isMove bool) choice {
 		}
 		if isSameChange {
 			isConfirmed = true
-		} else if m.deletes && !m.hasID() {
+		} else if m.isNull() {
 			isConfirmed = isConfirmed || !hasLater // it may be that delete, from a source or a release without ids
 		} else if m.isAfter(change) {
 			isConfirmed, hasLater = false, true

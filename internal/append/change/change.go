@@ -5,7 +5,7 @@
 //
 //	before.go    the rule that finds the row before a change, from which unsent (TOAST) columns are taken
 //	unsent.go    applies that rule to a segment, and marks the values that it cannot be sure of
-//	late.go      corrects that choice behind an event that came late, under order=event_time
+//	late.go      corrects that choice behind an event that came late, under order=event_time; timeline.go sorts them
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
 //	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit

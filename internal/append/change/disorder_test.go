@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -23,6 +22,7 @@ var (
 type sent struct {
 	event
 	trueDoc string
+	time    int // its event time, in any unit
 	from    int // the key that the row had before the change
 	follows int // the step of the change that has made that row
 }
@@ -68,12 +68,15 @@ func (s *stream) drawSteps(random *rand.Rand) (steps, snapshots [][]sent) {
 		step, time int
 	}
 	table := make(map[int]row)
-	stamp := func(e event, time int) event {
+	stamp := func(e event, r row) sent {
 		e.noLSN = !s.hasIDs
 		if s.hasTies {
 			e.earlier = e.step % 6
 		}
-		return e.with(fmt.Sprintf(`"at":"2026-01-01T00:00:%02dZ"`, time))
+		if !s.hasColumnTime {
+			return sent{event: e, trueDoc: r.doc, time: e.step - e.earlier}
+		}
+		return sent{event: e.with(fmt.Sprintf(`"at":"2026-01-01T00:00:%02dZ"`, r.time)), trueDoc: r.doc, time: r.time}
 	}
 	for step, last := 2, 2*(3+random.IntN(6)); step <= last; step += 2 {
 		id := 1 + random.IntN(5)/4
@@ -84,7 +87,12 @@ func (s *stream) drawSteps(random *rand.Rand) (steps, snapshots [][]sent) {
 			now.time = random.IntN(step)
 		}
 		var events []sent
-		add := func(e event) { events = append(events, sent{stamp(e, now.time), now.doc, id, was.step}) }
+		add := func(e event) {
+			e.step = step // also of a null
+			next := stamp(e, now)
+			next.from, next.follows = id, was.step
+			events = append(events, next)
+		}
 		switch action := random.IntN(8); {
 		case !exists:
 			add(insert(step, id, now.doc))
@@ -113,7 +121,7 @@ func (s *stream) drawSteps(random *rand.Rand) (steps, snapshots [][]sent) {
 		steps = append(steps, events)
 		for id := 1; id <= 2; id++ {
 			if r, exists := table[id]; exists {
-				snapshots = append(snapshots, []sent{{event: stamp(snapshot(step+1, id, r.doc), r.time), trueDoc: r.doc}})
+				snapshots = append(snapshots, []sent{stamp(snapshot(step+1, id, r.doc), r)})
 			}
 		}
 	}
@@ -123,7 +131,6 @@ func (s *stream) drawSteps(random *rand.Rand) (steps, snapshots [][]sent) {
 // store sends the stream to a new topic. cutsAfter says whether an input ends, and whether a compaction follows it.
 func (s *stream) store(t *testing.T, cutsAfter func() (cuts, compacts bool)) *topic {
 	to := newTopic(t, byEventTime...)
-	to.Now = to.Now.Add(time.Minute) // no event is published before its change
 	if s.hasColumnTime {
 		to.settings.Format.EventTime = "at"
 	}
@@ -131,6 +138,7 @@ func (s *stream) store(t *testing.T, cutsAfter func() (cuts, compacts bool)) *to
 	for i, e := range s.events {
 		input = append(input, e.event)
 		cuts, compacts := cutsAfter()
+		cuts = cuts && s.mayCutAfter(i)
 		if cuts || i == len(s.events)-1 {
 			to.send(input...)
 			input = nil
@@ -143,14 +151,19 @@ func (s *stream) store(t *testing.T, cutsAfter func() (cuts, compacts bool)) *to
 }
 
 // provable reports for each event whether the earlier ones show its doc: the row before the change has arrived, and was provable
-// itself. A row that has no id, or lies before a snapshot row, may take its doc from any later one that has arrived.
+// itself when it last did. A row that has no id, or lies before a snapshot row, may take its doc from any later one that has arrived.
+// Only ids can show that the time of a row is misleading.
 func (s *stream) provable() []bool {
 	isProvable := make([]bool, len(s.events))
 	for i, e := range s.events {
 		var hasRowBefore, mayTakeLater bool
 		for j, before := range s.events[:i] {
 			switch {
+			case e.op == "c" && before.event == e.event: // a resent key update may take the doc of its copy
+				mayTakeLater = mayTakeLater || !isProvable[j]
 			case before.id != e.from:
+			case !s.hasIDs && before.step < e.step && before.time > e.time: // the row seems to be late
+				mayTakeLater = true
 			case before.step > e.step:
 				mayTakeLater = mayTakeLater || before.op == "r" || !s.hasIDs
 			case before.step == e.step: // without ids, a copy looks like an earlier change with the same time
@@ -159,9 +172,49 @@ func (s *stream) provable() []bool {
 				hasRowBefore = isProvable[j]
 			}
 		}
-		isProvable[i] = e.doc != unsent || hasRowBefore && !mayTakeLater
+		isMisled := slices.ContainsFunc(s.hiders(i), func(older sent) bool { return !s.hasIDs || older.op == "r" || older.op == "" })
+		isProvable[i] = e.doc != unsent || hasRowBefore && !mayTakeLater && !isMisled
 	}
 	return isProvable
+}
+
+// hiders returns the events that hide an earlier change from event i: they are older than that change, but have arrived after its last
+// copy, and their time is not earlier. A delete without a time of its own gets that of the row.
+func (s *stream) hiders(i int) (older []sent) {
+	e := s.events[i]
+	for j, hidden := range s.events[:i] {
+		behind := s.events[j+1 : i]
+		isResent := slices.ContainsFunc(behind, func(o sent) bool { return o.event == hidden.event })
+		if e.doc != unsent || hidden.id != e.from || hidden.op == "" || hidden.step >= e.step || isResent {
+			continue
+		}
+		for _, o := range behind {
+			takesTime := o.op == "" || o.op == "d" && s.hasColumnTime
+			if o.id == e.from && o.step < hidden.step && (takesTime || o.time >= hidden.time) {
+				older = append(older, o)
+			}
+		}
+	}
+	return older
+}
+
+// hidesChange reports whether the stream has the case in which the docs allow a cut to matter.
+func (s *stream) hidesChange() bool {
+	for i := range s.events {
+		if slices.ContainsFunc(s.hiders(i), func(older sent) bool { return older.op != "" }) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayCutAfter reports whether an input may end with event i. The insert of a key update that a cut has parted from its delete would
+// be paired with a later copy of that, and may then be marked.
+func (s *stream) mayCutAfter(i int) bool {
+	e := s.events[i]
+	isResent := slices.ContainsFunc(s.events[i+1:], func(o sent) bool { return o.op == "d" && o.step == e.step })
+	isMoved := slices.ContainsFunc(s.events, func(o sent) bool { return o.op == "c" && o.step == e.step && o.id != e.id })
+	return s.isOrdered || e.doc != "" || !isMoved || !isResent
 }
 
 func (s *stream) String() string {
@@ -173,14 +226,14 @@ func (s *stream) String() string {
 	return text.String()
 }
 
-// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark. Only
-// times tell which event is late, so nothing is promised for late events if those tie or go back. But no result may depend on the cuts.
+// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark.
+// The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	seeds := *seedCount
 	if seeds == 0 {
 		seeds = tier.Rounds(t, 60, 600, 6000)
 	}
-	proved := 0
+	proved, compared := 0, 0
 	for i := range seeds {
 		seed := *firstSeed + uint64(i)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -189,6 +242,10 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 			whole := s.store(t, func() (bool, bool) { return false, false })
 			proved += s.wantRightOrMarked(t, whole)
 
+			if s.hidesChange() && !(s.isOrdered && s.hasIDs) {
+				return
+			}
+			compared++
 			outcome := func(to *topic) string {
 				return fmt.Sprint(to.describe(to.Originals()), "; rows ", to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtLostValue))
 			}
@@ -201,17 +258,15 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 			}
 		})
 	}
-	if seeds >= 60 && proved < seeds/2 {
-		t.Errorf("only %d inherited docs were compared with the database", proved)
+	t.Logf("%d inherited docs were right, and %d streams were compared with their cuts", proved, compared)
+	if seeds >= 60 && min(proved, compared) < seeds/2 {
+		t.Errorf("only %d inherited docs were compared with the database, and %d streams with their cuts", proved, compared)
 	}
 }
 
 // wantRightOrMarked compares the log with the database, and returns how many inherited docs were right.
 func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
 	isCertain := s.isOrdered && s.hasIDs
-	if !isCertain && (s.hasTies || s.goesBack) {
-		return 0
-	}
 	log, isProvable := to.Originals(), s.provable()
 	for i, e := range s.events {
 		got := to.describe(log[i : i+1])

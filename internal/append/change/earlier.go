@@ -45,7 +45,7 @@ type key struct {
 	winnerAt   segments.Position
 	winnerTxn  segments.Null[segments.TxnID] // only while that is open
 
-	// Under order=event_time: the winner, or a later change that has lost to it.
+	// Under order=event_time: the winner, or a change with a greater id that has lost to it.
 	newest   *message
 	newestAt segments.Position
 }

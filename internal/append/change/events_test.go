@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -94,7 +95,9 @@ type topic struct {
 
 func newTopic(tb testtopic.TB, settings ...string) *topic {
 	tb.Helper()
-	return &topic{testtopic.New(tb, settings...), ingest.Settings{Format: format.Settings{Name: format.Debezium}}}
+	to := testtopic.New(tb, settings...)
+	to.Now = to.Now.Add(time.Minute) // no event is published before its change
+	return &topic{to, ingest.Settings{Format: format.Settings{Name: format.Debezium}}}
 }
 
 func linesOf(events []event) *strings.Reader {
@@ -115,6 +118,16 @@ func (t *topic) send(events ...event) {
 func (t *topic) compact() {
 	t.Helper()
 	_, err := compactor.Run(context.Background(), t.Topic.Topic, compactor.Job{})
+	t.Must(err)
+}
+
+// trim lets two days pass, inserts the row 2=C, and removes the expired messages from the log.
+func (t *topic) trim() {
+	t.Helper()
+	t.Now = t.Now.Add(48 * time.Hour)
+	t.send(insert(4, 2, "C"))
+	t.compact()
+	_, err := compactor.Trim(context.Background(), t.Topic.Topic, compactor.Job{})
 	t.Must(err)
 }
 

@@ -19,7 +19,8 @@ import (
 // however: a column can go back, and a snapshot row has only the time of its snapshot. Unless ids decide, the choice of rowBefore stays
 // as a rival, and the row is marked if that would give it other values.
 //
-// The result depends only on the messages of the key, not on which of them are stored. The log is read wherever it could change it.
+// The log is read wherever it could change the result, so that does not depend on which messages are stored. There is one exception,
+// because it would cost a search of the log for every row: a stored change stays hidden behind an older one that has replaced it.
 
 // readLate comes before rowBefore. It reads how the stored messages of each key end, and gives deletes the times that they will be stored with.
 func (u *unsent) readLate(ctx context.Context) error {
@@ -33,13 +34,13 @@ func (u *unsent) readLate(ctx context.Context) error {
 	needsLosers := make(map[*key]bool)
 	for _, f := range u.fills {
 		for _, k := range f.keys() {
-			needsLosers[k] = needsLosers[k] || k.winner != nil && !f.followsOnly(k.winner)
+			needsLosers[k] = needsLosers[k] || k.winner != nil && f.needsLosersOf(k.winner)
 		}
 	}
 	for k := range needsLosers {
 		timeDeletes(k)
 	}
-	return u.earlier.readLosers(ctx, needsLosers, slices.ContainsFunc(u.fills, func(f *fill) bool { return f.hasColumnTime }))
+	return u.earlier.readLosers(ctx, needsLosers, slices.ContainsFunc(u.fills, (*fill).hasID))
 }
 
 // keys returns the key of a row, and its old one if that is another.
@@ -50,16 +51,17 @@ func (f *fill) keys() []*key {
 	return []*key{f.own, f.from}
 }
 
-// followsOnly reports whether the messages that have lost to a winner cannot matter to a change.
-func (f *fill) followsOnly(winner *message) bool {
-	return !f.hasColumnTime && f.hasID() == winner.hasID() && f.mayFollow(winner)
+// needsLosersOf reports whether the messages that have lost to a stored winner can matter to a change.
+func (f *fill) needsLosersOf(winner *message) bool {
+	if last := f.last; !f.IsInsert && last != nil && f.mayFollow(last) && winner.time.Before(last.time) {
+		return false // a row of the segment has replaced them all
+	}
+	return f.hasColumnTime || f.hasID() != winner.hasID() || !f.mayFollow(winner)
 }
 
-// mayFollow reports whether a message can be the one before a change. A delete without an id tells nothing: it may have the time of
-// any row that it has met, or belong to the key update itself.
+// mayFollow reports whether a message can be the one before a change.
 func (f *fill) mayFollow(m *message) bool {
-	isNull := m.deletes && !m.hasID()
-	return !isNull && !f.isCopy(m) && !m.isNewerThan(f.message)
+	return !m.isNull() && !f.isCopy(m) && !m.isNewerThan(f.message)
 }
 
 func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
@@ -109,7 +111,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		for _, m := range slices.Concat(k.unlinked(), k.messages()) {
 			line.add(m)
 			for _, f := range fillsAfter[m] {
-				line.correct(f, isTrimmed)
+				f.correct(&line, isTrimmed)
 			}
 			delete(fillsAfter, m)
 		}
@@ -135,66 +137,25 @@ func (f *fill) maySearch() bool {
 	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
-// timeline is the messages of a key that have arrived so far.
-type timeline struct {
-	byTime []*message // equal times are in the order of arrival, so the last one is the winner
-	newest *message   // the winner, or a later change that has lost to it by the time of a column
-}
-
-func (t *timeline) add(m *message) {
-	at := t.countThrough(m.time)
-	if at == len(t.byTime) || m.isNewerThan(t.newest) {
-		t.newest = m
-	}
-	t.byTime = slices.Insert(t.byTime, at, m)
-}
-
-// countThrough returns how many messages have at most a time.
-func (t *timeline) countThrough(time segments.Instant) int {
-	n, _ := slices.BinarySearchFunc(t.byTime, time, func(m *message, time segments.Instant) int {
-		if time.Before(m.time) {
-			return 1
-		}
-		return -1
-	})
-	return n
-}
-
-// search returns the message with the latest time that a change may follow, unless that is older than the one before its arrival.
-// It also returns the first copy of the change that has a later place.
-func (t *timeline) search(f *fill) (found, copied *message) {
-	end := len(t.byTime)
-	if !f.hasColumnTime {
-		end = t.countThrough(f.time)
-	}
-	since := f.arrivedAfter().time
-	for _, m := range slices.Backward(t.byTime[:end]) {
-		switch {
-		case m.time.Before(since):
-			return nil, copied
-		case f.mayFollow(m):
-			return m, copied
-		case f.isCopy(m) && !m.deletes:
-			copied = m
-		}
-	}
-	return nil, copied
-}
-
 // correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
-func (t *timeline) correct(f *fill, isTrimmed bool) {
+func (f *fill) correct(t *timeline, isTrimmed bool) {
 	switch {
 	case !f.IsInsert && !f.hasID() && !f.hasColumnTime:
-		f.followAlways(t.newest)
-	case f.mayFollow(t.newest):
-		f.follow(t.newest)
+		f.followAlways(t.winner)
+	case f.mayFollow(t.winner) && f.hasID() && t.winner.hasID():
+		f.follow(t.changeBefore(f.id))
+	case f.mayFollow(t.winner):
+		if t.loser != nil && f.hasID() && f.mayFollow(t.loser) { // it becomes the rival
+			f.follow(t.loser)
+		}
+		f.follow(t.winner)
 	case f.maySearch():
-		found, copied := t.search(f)
-		if found != nil {
+		if found := t.before(f.message); found != nil {
 			f.follow(found)
 		}
-		if f.rival == nil && (f.hasColumnTime || isTrimmed) { // the copy may have had a source that times do not find
-			f.rival = copied
+		mayBeUnread := f.time.Before(f.arrivedAfter().time)
+		if f.rival == nil && (f.hasColumnTime || isTrimmed) && !mayBeUnread { // the copy may have had a source that times do not find
+			f.rival = t.firstCopy(f.id)
 		}
 	}
 }

@@ -1,10 +1,10 @@
 package change_test
 
 import (
+	"slices"
 	"testing"
-	"time"
 
-	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 var byEventTime = []string{"order=event_time"}
@@ -29,6 +29,11 @@ func TestAChangeBehindALateEventIsMarkedIfNothingProvesItsRow(t *testing.T) {
 			"a snapshot row that differs from the late event",
 			[]event{snapshot(2, 1, "B"), insert(1, 1, "A"), update(3, 1, unsent)},
 			"1=B, 1=A, 1 inexact",
+		},
+		{
+			"a snapshot row that differs from the latest of several late events",
+			[]event{snapshot(5, 1, "A"), update(3, 1, "B"), update(2, 1, "A"), update(6, 1, unsent)},
+			"1=A, 1=B, 1=A, 1 inexact",
 		},
 		{"the newest change is a delete", []event{remove(2, 1), insert(1, 1, "A"), update(4, 1, unsent)}, "1 deleted, 1=A, 1 inexact"},
 		{"the same without ids", withoutLSNs(remove(2, 1), insert(1, 1, "A"), update(4, 1, unsent)), "1 deleted, 1=A, 1 inexact"},
@@ -72,11 +77,7 @@ func TestAResentChangeIsMarkedIfItDiffersFromACopyWhoseSourceIsTrimmed(t *testin
 	for doc, want := range map[string]string{"A": "1 inexact, 2=C", "B": "1=B, 2=C"} {
 		to := newTopic(t, "order=event_time", "retention=1h")
 		to.send(update(2, 1, "B"), update(3, 1, unsent))
-		to.Now = to.Now.Add(48 * time.Hour)
-		to.send(insert(4, 2, "C"))
-		to.compact()
-		_, err := compactor.Trim(t.Context(), to.Topic.Topic, compactor.Job{})
-		to.Must(err)
+		to.trim()
 
 		to.send(insert(1, 1, doc), update(3, 1, unsent))
 		to.wantRows(want)
@@ -86,10 +87,31 @@ func TestAResentChangeIsMarkedIfItDiffersFromACopyWhoseSourceIsTrimmed(t *testin
 func TestAChangeInheritsFromTheLatestOneThatHasLostByTheTimeOfAColumn(t *testing.T) {
 	to := newTopic(t, byEventTime...)
 	to.settings.Format.EventTime = "at"
-	to.Now = to.Now.Add(time.Minute)
 	to.send(insert(1, 1, "A").with(`"at":"2026-01-05"`))
 	to.send(update(3, 1, "C").with(`"at":"2026-01-03"`))
 	to.send(update(2, 1, "B").with(`"at":"2026-01-04"`))
 	to.send(update(4, 1, unsent).with(`"at":"2026-01-06"`))
 	to.wantRows("1=C")
+}
+
+func TestIDsDecideBetweenEventsOfOneSegmentThatHaveTheSameTime(t *testing.T) {
+	tied := update(2, 1, "B")
+	tied.earlier = 1
+	to := newTopic(t, byEventTime...)
+	to.send(tied, insert(1, 1, "A"), update(3, 1, unsent))
+	to.wantRows("1=B")
+}
+
+func TestAStreamThatIsResentFromBeforeATrimEndsWithItsExactCopy(t *testing.T) {
+	resent := []event{update(2, 1, unsent), update(3, 1, unsent), update(4, 1, unsent)}
+	for size := 1; size <= len(resent); size++ {
+		to := newTopic(t, "order=event_time", "retention=1h")
+		to.send(insert(1, 1, "A"), resent[0], resent[1])
+		to.trim()
+		for input := range slices.Chunk(resent, size) {
+			to.send(input...)
+		}
+		to.wantRows("1=A, 2=C")
+		to.wantDoubt(manifest.DoubtLostValue, false)
+	}
 }

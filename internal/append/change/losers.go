@@ -16,9 +16,9 @@ import (
 
 // readLosers is readLast for that order. It takes the winner for the last message of the keys that are false in needsLosers.
 //
-// hasColumnTimes says that a change can lose although it is later than the winner. The newest one is then looked for, too. No message
-// is published before its change, so that search ends at the segments that were published before the newest change so far.
-func (e *earlier) readLosers(ctx context.Context, needsLosers map[*key]bool, hasColumnTimes bool) error {
+// A change can lose although it is later than the winner, by the time of a column or of a snapshot. So if the segment has ids, the newest
+// change is looked for, too. No message is published before its change, so that search ends at the segments that are older than it.
+func (e *earlier) readLosers(ctx context.Context, needsLosers map[*key]bool, hasIDs bool) error {
 	if len(needsLosers) == 0 {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (e *earlier) readLosers(ctx context.Context, needsLosers map[*key]bool, has
 			return err
 		}
 		open = slices.DeleteFunc(open, func(k *key) bool {
-			mayHaveNewer := hasColumnTimes && k.newest.hasID() && segment.Info.MaxPublish >= k.newest.id.Time
+			mayHaveNewer := hasIDs && segment.Info.MaxPublish >= k.newest.id.Time
 			return k.hasWonAfter(segment) || k.lastStored != k.winner && !mayHaveNewer
 		})
 		if len(open) == 0 {
@@ -64,7 +64,7 @@ func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, 
 		}
 		k := e.keys[string(m.Key)]
 		isLast := m.Position.After(k.oldestAt)
-		isNewest := m.Position.After(k.winnerAt) && new(messageOf(m, stored)).isNewerThan(k.newest)
+		isNewest := m.Position.After(k.winnerAt) && m.Change.Compare(k.newest.id) > 0
 		if !isLast && !isNewest {
 			continue
 		}

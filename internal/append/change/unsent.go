@@ -24,7 +24,7 @@ type unsent struct {
 	byEvent  bool                               // the topic orders by event time; see late.go
 	rows     []*message                         // by their numbers; nil for those that no incomplete row can depend on
 	deletes  map[segments.ChangeID]*keyedDelete // the last one with each id
-	unpaired map[segments.ChangeID][]*fill      // the inserts of key updates that follow no delete in the segment
+	unpaired map[segments.ChangeID][]*fill      // the inserts of key updates that have met no delete
 	fills    []*fill
 
 	reason       string // of the first marked row
@@ -181,17 +181,15 @@ func (u *unsent) pair(f *fill) {
 	}
 }
 
-// addDelete notes a delete with an id.
 func (u *unsent) addDelete(d *keyedDelete) {
-	if u.deletes[d.id] == nil {
-		for _, f := range u.unpaired[d.id] {
-			f.from, f.last = d.key, d.message // unless the log has an earlier one
-		}
-	}
 	u.deletes[d.id] = d
+	for _, f := range u.unpaired[d.id] {
+		u.pair(f)
+	}
+	delete(u.unpaired, d.id)
 }
 
-// pairWithStored looks in the log for the deletes of the inserts that the segment has no earlier delete for.
+// pairWithStored looks in the log for the deletes that the segment lacks.
 func (u *unsent) pairWithStored(ctx context.Context) error {
 	return u.earlier.searchDeletes(ctx, u.unpaired, func(k *key, fills []*fill) {
 		for _, f := range fills {
@@ -337,14 +335,17 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	other, err := u.valueOf(f.rival)
+	if err != nil {
+		return nil, err
+	}
 	f.state = filled
+	if f.hasBetterCopy() && u.earlier.isTrimmed() { // the resent changes before it have found no rows
+		before, f.source, f.rival = other, f.rival, nil
+	}
 	value, lacking := partial.Inherit(before, sent, f.Columns, jsonvalue.BinarySuffix)
 	hasInherited := len(lacking) < len(f.Columns)
 	if f.rival != nil {
-		other, err := u.valueOf(f.rival)
-		if err != nil {
-			return nil, err
-		}
 		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
 		isEmptyCopy := f.isCopy(f.rival) && f.rival.exactness == segments.Incomplete
 		f.isDisputed = f.isDisputed || !isEmptyCopy && !partial.HaveSameMembers(value, other)
@@ -366,6 +367,11 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 		u.isLogInexact = true
 	}
 	return partial.InOrder(value, f.Order), nil
+}
+
+// hasBetterCopy reports whether the source of a row is marked, while its rival is an exact copy of the change.
+func (f *fill) hasBetterCopy() bool {
+	return f.rival != nil && f.isCopy(f.rival) && f.rival.exactness == segments.Exact && f.source != nil && f.source.exactness != segments.Exact
 }
 
 func (u *unsent) mark(f *fill, exactness segments.Exactness, reason string) {

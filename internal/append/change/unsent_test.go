@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -111,11 +109,7 @@ func TestAResentChangeIsMarkedOnceATrimHasRemovedItsCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			to := newTopic(t, "retention=1h")
 			to.send(insert(1, 1, "A"), update(2, 1, unsent), later)
-			to.Now = to.Now.Add(48 * time.Hour)
-			to.send(insert(4, 2, "C"))
-			to.compact()
-			_, err := compactor.Trim(t.Context(), to.Topic.Topic, compactor.Job{})
-			to.Must(err)
+			to.trim()
 
 			to.send(update(2, 1, unsent))
 			to.wantLog("2=C, 1 inexact")
