@@ -240,8 +240,9 @@ func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segment
 		if err != nil || len(since) == 0 {
 			return err
 		}
-		newest := segment.Info.MaxEvent // a segment of resent events can follow newer ones
-		open := slices.DeleteFunc(slices.Collect(maps.Keys(since)), func(k *key) bool { return newest.Valid && newest.V < since[k] })
+		// A segment of resent events can follow newer ones. The time of a column can lie long before its change, unlike the publish time.
+		newest, published := segment.Info.MaxEvent, segment.Info.MaxPublish
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(since)), func(k *key) bool { return newest.Valid && max(newest.V, published) < since[k] })
 		last := make(map[*key]segments.Message)
 		for m, err := range e.messagesOf(ctx, segment, open) {
 			if err != nil {

@@ -93,7 +93,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 			continue
 		}
 		fillsAfter[arrived] = append(fillsAfter[arrived], f)
-		keys[f.from] = true
+		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
 		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
 			continue
@@ -106,14 +106,23 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		return err
 	}
 	isTrimmed := u.earlier.isTrimmed()
+	replaced := make(map[*fill]*message) // the copy that the insert of a resent key update replaces
 	for k := range keys {
 		var line timeline
 		for _, m := range slices.Concat(k.unlinked(), k.messages()) {
+			if f, held := m.fill, line.winner; f != nil && f.IsInsert && held != nil && !held.deletes && f.isCopy(held) {
+				replaced[f] = held
+			}
 			line.add(m)
 			for _, f := range fillsAfter[m] {
 				f.correct(&line, isTrimmed)
 			}
 			delete(fillsAfter, m)
+		}
+	}
+	for f, copied := range replaced {
+		if f.rival == nil && f.source != copied { // the old key may have lost its newest row to a trim, or to the expiry of its delete
+			f.rival = copied
 		}
 	}
 	return nil

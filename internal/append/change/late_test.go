@@ -3,6 +3,7 @@ package change_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -114,4 +115,32 @@ func TestAStreamThatIsResentFromBeforeATrimEndsWithItsExactCopy(t *testing.T) {
 		to.wantRows("1=A, 2=C")
 		to.wantDoubt(manifest.DoubtLostValue, false)
 	}
+}
+
+// expireDeletes lets the deletes leave the compacted view.
+func (t *topic) expireDeletes() {
+	t.Helper()
+	t.compact()
+	t.Now = t.Now.Add(48 * time.Hour)
+	t.send(insert(9, 9, "Z").with(`"at":"2020-01-01"`))
+	t.compact()
+}
+
+func TestAResentKeyUpdateIsMarkedIfItDiffersFromItsCopy(t *testing.T) {
+	for doc, want := range map[string]string{"A": "2 inexact, 9=Z", "B": "2=B, 9=Z"} {
+		to := newTopic(t, "order=event_time", "tombstone_retention=1h")
+		to.send(update(2, 1, "B"), remove(3, 1), null(1), insert(3, 2, unsent))
+		to.expireDeletes()
+		to.send(insert(1, 1, doc), remove(3, 1), null(1), insert(3, 2, unsent))
+		to.wantRows(want)
+	}
+}
+
+func TestAKeyUpdateFindsItsExpiredDeleteWhateverTheTimeOfItsColumn(t *testing.T) {
+	to := newTopic(t, "order=event_time", "tombstone_retention=1h")
+	to.settings.Format.EventTime = "at"
+	to.send(insert(1, 1, "A").with(`"at":"2020-01-01"`), remove(2, 1), null(1))
+	to.expireDeletes()
+	to.send(insert(2, 2, unsent).with(`"at":"2020-01-02"`))
+	to.wantRows("2=A, 9=Z")
 }

@@ -347,8 +347,8 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	hasInherited := len(lacking) < len(f.Columns)
 	if f.rival != nil {
 		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		isEmptyCopy := f.isCopy(f.rival) && f.rival.exactness == segments.Incomplete
-		f.isDisputed = f.isDisputed || !isEmptyCopy && !partial.HaveSameMembers(value, other)
+		isMarkedCopy := f.isCopy(f.rival) && f.rival.exactness != segments.Exact
+		f.isDisputed = f.isDisputed || !isMarkedCopy && !partial.HaveSameMembers(value, other)
 	}
 	switch {
 	case hasInherited && f.isDisputed:
