@@ -162,7 +162,8 @@ func (l listedLoad) decide() *reload {
 	hasOnlyNewFiles := isAllNew && !slices.ContainsFunc(l.steps, func(s step) bool {
 		return s.action != addFile || (s.wasRead && !s.file.isFullLoad())
 	})
-	doubtsLostFiles := l.hasLateFile && len(l.full.deliveries) > 0 && l.hasOneSeries()
+	hasNoRows := !slices.ContainsFunc(l.full.deliveries, (*delivery).matters) // so no other series of the load can have been read
+	doubtsLostFiles := l.hasLateFile && len(l.full.deliveries) > 0 && (hasNoRows || l.hasOneSeries())
 	followsClearing := (isEmptyAgain && !hasAllFiles) || (hasOnlyNewFiles && doubtsLostFiles)
 	// The load is new, and DMS has written it after files that the topic has.
 	isNewPart := make(map[*File]bool)

@@ -116,8 +116,9 @@ var rareSeeds = map[string][]int{
 		900000277,  // an update lacks a column, and follows an insert that has lost to a delete
 		1100000082, // or a snapshot row that has lost to an insert
 	},
-	"aliases": {880000285},              // a field gets its first name back
-	"mixed":   {1020000045, 1020000148}, // a record with a position is read again after it was stored with a default
+	"segments": {1150000015},             // a killed first cycle has stored only its doubt, and the folder is cleared
+	"aliases":  {880000285},              // a field gets its first name back
+	"mixed":    {1020000045, 1020000148}, // a record with a position is read again after it was stored with a default
 }
 
 func checkSeeds(t *testing.T, count int, generate func(*rand.Rand) input) {
