@@ -144,3 +144,16 @@ func TestAKeyUpdateFindsItsExpiredDeleteWhateverTheTimeOfItsColumn(t *testing.T)
 	to.send(insert(2, 2, unsent).with(`"at":"2020-01-02"`))
 	to.wantRows("2=A, 9=Z")
 }
+
+func TestAFurtherResendKeepsTheMarkOfAKeyUpdateWhoseOldRowIsTrimmed(t *testing.T) {
+	to := newTopic(t, "order=event_time", "retention=1h", "tombstone_retention=1h")
+	moved := []event{remove(3, 1), null(1), insert(3, 5, unsent)}
+	to.send(append([]event{update(2, 1, "B")}, moved...)...)
+	to.compact()
+	to.trim()
+	for range 2 {
+		to.send(append([]event{insert(1, 1, "A")}, moved...)...)
+		to.wantRows("2=C, 5 inexact")
+		to.wantDoubt(manifest.DoubtLostValue, true)
+	}
+}

@@ -347,8 +347,7 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	hasInherited := len(lacking) < len(f.Columns)
 	if f.rival != nil {
 		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		isMarkedCopy := f.isCopy(f.rival) && f.rival.exactness != segments.Exact
-		f.isDisputed = f.isDisputed || !isMarkedCopy && !partial.HaveSameMembers(value, other)
+		f.isDisputed = f.isDisputed || u.disputes(f, partial.HaveSameMembers(value, other))
 	}
 	switch {
 	case hasInherited && f.isDisputed:
@@ -367,6 +366,15 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 		u.isLogInexact = true
 	}
 	return partial.InOrder(value, f.Order), nil
+}
+
+// disputes reports whether the rival of a row casts doubt on it. A marked copy proves nothing. But the reason for the mark of a key
+// update may be gone after a trim, so the mark then stays.
+func (u *unsent) disputes(f *fill, agrees bool) bool {
+	if !f.isCopy(f.rival) || f.rival.exactness == segments.Exact {
+		return !agrees
+	}
+	return f.IsInsert && f.rival.exactness == segments.Guessed && u.earlier.isTrimmed()
 }
 
 // hasBetterCopy reports whether the source of a row is marked, while its rival is an exact copy of the change.
