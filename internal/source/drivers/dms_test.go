@@ -291,3 +291,27 @@ func TestFilesThatAreLeftFromAnEarlierLoadStopAResyncUntilTheyAreRemoved(t *test
 		f.lacks("", false)
 	})
 }
+
+func TestTheLoadOfANewShardKeepsTheRowsOfForgottenFiles(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		f.env.Topics.NodeBytes = 2 << 10 // so that a hundred files are enough for a sweep
+		f.options = append(f.options, "allow-incomplete=true")
+		f.put("eu/"+load1, "1,a|", "eu/"+change3, "U,1,a3|")
+		for i := range 100 {
+			f.put(fmt.Sprintf("eu/20251230-1000%05d.csv", i), "U,1,a2|")
+		}
+		f.add(f.from, f.options...)
+		f.put("eu/"+change1, "U,1,late|")
+		const old = "1=late"
+		f.cycle(old, manifest.DoubtLateFile)
+		for week := range 8 {
+			f.remove("eu")
+			f.now, f.clock = f.now.Add(7*24*time.Hour), f.clock.Add(7*24*time.Hour)
+			f.put(fmt.Sprintf("eu/202602%02d-100000000.csv", week+1), "")
+			f.cycle(old, manifest.DoubtLateFile)
+		}
+		f.remove("eu")
+		f.put("asia/"+load1, "3,c|")
+		f.cycle(old+" 3=c", manifest.DoubtLateFile)
+	})
+}

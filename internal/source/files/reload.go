@@ -162,8 +162,9 @@ func (l listedLoad) decide() *reload {
 	hasOnlyNewFiles := isAllNew && !slices.ContainsFunc(l.steps, func(s step) bool {
 		return s.action != addFile || (s.wasRead && !s.file.isFullLoad())
 	})
-	hasNoRows := !slices.ContainsFunc(l.full.deliveries, (*delivery).matters) // so no other series of the load can have been read
-	doubtsLostFiles := l.hasLateFile && len(l.full.deliveries) > 0 && (hasNoRows || l.hasOneSeries())
+	hasOnlySuperseded := !slices.ContainsFunc(l.full.deliveries, func(d *delivery) bool { return d.matters() || !d.furthest().IsSuperseded })
+	hasNoOtherSeries := l.summary.Forgotten == "" && (hasOnlySuperseded || l.hasOneSeries()) // of another partition or shard
+	doubtsLostFiles := l.hasLateFile && len(l.full.deliveries) > 0 && hasNoOtherSeries
 	followsClearing := (isEmptyAgain && !hasAllFiles) || (hasOnlyNewFiles && doubtsLostFiles)
 	// The load is new, and DMS has written it after files that the topic has.
 	isNewPart := make(map[*File]bool)
