@@ -80,8 +80,10 @@ func TestAResentChangeIsMarkedIfItDiffersFromACopyWhoseSourceIsTrimmed(t *testin
 		to.send(update(2, 1, "B"), update(3, 1, unsent))
 		to.trim()
 
-		to.send(insert(1, 1, doc), update(3, 1, unsent))
-		to.wantRows(want)
+		for range 2 {
+			to.send(insert(1, 1, doc), update(3, 1, unsent))
+			to.wantRows(want)
+		}
 	}
 }
 

@@ -368,13 +368,13 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	return partial.InOrder(value, f.Order), nil
 }
 
-// disputes reports whether the rival of a row casts doubt on it. A marked copy proves nothing. But the reason for the mark of a key
-// update may be gone after a trim, so the mark then stays.
+// disputes reports whether the rival of a row casts doubt on it. A marked copy proves nothing. But the reason for its mark may be gone
+// after a trim, so the mark then stays.
 func (u *unsent) disputes(f *fill, agrees bool) bool {
 	if !f.isCopy(f.rival) || f.rival.exactness == segments.Exact {
 		return !agrees
 	}
-	return f.IsInsert && f.rival.exactness == segments.Guessed && u.earlier.isTrimmed()
+	return f.rival.exactness == segments.Guessed && u.earlier.isTrimmed()
 }
 
 // hasBetterCopy reports whether the source of a row is marked, while its rival is an exact copy of the change.
