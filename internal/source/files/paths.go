@@ -37,7 +37,9 @@ func asFolder(name string) string {
 func withoutLinks(name string) string {
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		return resolved
-	} else if filepath.Dir(name) == name {
+	}
+	name = filepath.Clean(name) // Dir and Base would both keep the last element before a final slash
+	if filepath.Dir(name) == name {
 		return name
 	}
 	return filepath.Join(withoutLinks(filepath.Dir(name)), filepath.Base(name))
