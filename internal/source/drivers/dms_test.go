@@ -292,26 +292,49 @@ func TestFilesThatAreLeftFromAnEarlierLoadStopAResyncUntilTheyAreRemoved(t *test
 	})
 }
 
-func TestTheLoadOfANewShardKeepsTheRowsOfForgottenFiles(t *testing.T) {
+// removeForWeeks removes a folder, and lets enough cycles pass for a sweep to forget its files. Each reads an empty change file in another one.
+func (f *folder) removeForWeeks(removed, other string) {
+	f.remove(removed)
+	for week := range 8 {
+		f.now, f.clock = f.now.Add(7*24*time.Hour), f.clock.Add(7*24*time.Hour)
+		name := fmt.Sprintf("%s/202602%02d-100000000.csv", other, week+1)
+		f.put(name, "")
+		f.add(f.from, append(f.options, "allow-incomplete=true")...)
+		f.remove(name)
+	}
+}
+
+// putManyChanges writes enough change files of the key 1 for a sweep.
+func (f *folder) putManyChanges(folder string) {
+	f.env.Topics.NodeBytes = 2 << 10
+	for i := range 100 {
+		f.put(fmt.Sprintf("%s/20251230-1000%05d.csv", folder, i), "U,1,a2|")
+	}
+}
+
+func TestANewLoadReplacesALoadThatWasRemovedLongAgo(t *testing.T) {
 	inDMS(t, func(f *folder) {
-		f.env.Topics.NodeBytes = 2 << 10 // so that a hundred files are enough for a sweep
-		f.options = append(f.options, "allow-incomplete=true")
-		f.put("eu/"+load1, "1,a|", "eu/"+change3, "U,1,a3|")
-		for i := range 100 {
-			f.put(fmt.Sprintf("eu/20251230-1000%05d.csv", i), "U,1,a2|")
-		}
-		f.add(f.from, f.options...)
-		f.put("eu/"+change1, "U,1,late|")
-		const old = "1=late"
-		f.cycle(old, manifest.DoubtLateFile)
-		for week := range 8 {
-			f.remove("eu")
-			f.now, f.clock = f.now.Add(7*24*time.Hour), f.clock.Add(7*24*time.Hour)
-			f.put(fmt.Sprintf("eu/202602%02d-100000000.csv", week+1), "")
-			f.cycle(old, manifest.DoubtLateFile)
-		}
+		f.put("eu/"+load1, "1,a|2,b|")
+		f.putManyChanges("eu")
+		f.cycle("1=a2 2=b")
+		f.removeForWeeks("eu", "eu")
+		f.put("eu/"+load1, "1,x|3,c|")
+		f.cycle("1=x 3=c")
+	})
+}
+
+func TestALoadKeepsTheRowsOfAShardThatWasRemovedLongAgo(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		f.put("us/"+load1, "1,a|", "eu/"+load1, "2,b|", "eu/"+change1, "U,2,b2|")
+		f.putManyChanges("us")
+		f.cycle("1=a2 2=b2")
+		f.removeForWeeks("us", "eu")
 		f.remove("eu")
-		f.put("asia/"+load1, "3,c|")
-		f.cycle(old+" 3=c", manifest.DoubtLateFile)
+		f.put("eu/"+load1, "2,x|")
+		_, err := f.try(f.from, f.options...)
+		if !errors.Is(err, ingest.ErrDeletes) || !strings.Contains(err.Error(), "in/us/. ") {
+			f.Errorf("got %v, want a refusal that names the other shard", err)
+		}
+		f.shows("1=a2 2=b2")
 	})
 }

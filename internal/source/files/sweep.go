@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -62,18 +63,48 @@ func (p *progress) sweep(ctx context.Context, edit *manifest.Append) error {
 			edit.Forget = append(edit.Forget, state.Name, set.cursor(key))
 		}
 	}
-	return p.noteForgotten(stored, edit.Forget)
-}
-
-// noteForgotten keeps in the summary that the topic has rows of files that it no longer knows.
-func (p *progress) noteForgotten(stored storedSources, forget []string) error {
-	if len(forget) == 0 {
+	if len(edit.Forget) == 0 {
 		return nil
 	}
-	full, err := takeFullInventory(p.plan.set, stored, p.folder, p.listing.Files)
+	full, err := takeFullInventory(set, stored, p.folder, p.listing.Files)
 	if err != nil {
 		return err
 	}
+	isKept := make(map[string]bool)
+	for _, d := range full.evidenceOfLoads() {
+		for _, k := range d.paths {
+			isKept[k.state.Name], isKept[set.cursor(k.id)] = true, true
+		}
+	}
+	edit.Forget = slices.DeleteFunc(edit.Forget, func(name string) bool { return isKept[name] })
+	p.noteForgotten(full, edit.Forget)
+	return nil
+}
+
+// evidenceOfLoads returns the files of DMS that a sweep keeps: the first parts, and the last change file of each table. They show whether
+// a later load replaces the rows of the topic, and whether some of those are of another shard.
+func (full *fullInventory) evidenceOfLoads() (kept []*delivery) {
+	var files []*File
+	byFile := make(map[*File]*delivery)
+	for _, d := range full.deliveries {
+		if d.matters() && d.first.isOfDMS() {
+			files, byFile[d.first] = append(files, d.first), d
+		}
+	}
+	tables, lastChanges := tableFolders(files), make(map[string]*delivery)
+	for _, f := range ordered(files) {
+		switch {
+		case f.isChangeFile():
+			lastChanges[tables[f]] = byFile[f]
+		case f.isFirstPart():
+			kept = append(kept, byFile[f])
+		}
+	}
+	return slices.AppendSeq(kept, maps.Values(lastChanges))
+}
+
+// noteForgotten keeps in the summary that the topic has rows of files that it no longer knows.
+func (p *progress) noteForgotten(full *fullInventory, forget []string) {
 	isForgotten := make(map[string]bool)
 	for _, name := range forget {
 		isForgotten[name] = true
@@ -90,5 +121,4 @@ func (p *progress) noteForgotten(stored storedSources, forget []string) error {
 	if len(names) > 0 {
 		p.summary.Forgotten = ordered(names)[len(names)-1].ID
 	}
-	return nil
 }
