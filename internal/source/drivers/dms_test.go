@@ -314,12 +314,29 @@ func (f *folder) putManyChanges(folder string) {
 
 func TestANewLoadReplacesALoadThatWasRemovedLongAgo(t *testing.T) {
 	inDMS(t, func(f *folder) {
-		f.put("eu/"+load1, "1,a|2,b|")
+		f.put("eu/"+load1, "1,a|", "eu/"+load2, "2,b|")
 		f.putManyChanges("eu")
 		f.cycle("1=a2 2=b")
 		f.removeForWeeks("eu", "eu")
-		f.put("eu/"+load1, "1,x|3,c|")
-		f.cycle("1=x 3=c")
+		f.put("eu/"+load1, "1,a|", "eu/"+load2, "3,c|")
+		f.cycle("1=a 3=c")
+	})
+}
+
+func TestAShardThatReturnsAfterASweepEndsWithItsLastChange(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		write := func() {
+			f.put("us/"+load1, "1,a|")
+			f.putManyChanges("us")
+			f.put("us/"+change3, "U,1,a3|")
+		}
+		write()
+		f.put("eu/"+load1, "2,b|", "eu/"+change1, "U,2,b2|")
+		f.cycle("1=a3 2=b2")
+		f.removeForWeeks("us", "eu")
+		write()
+		f.add(f.from, f.options...)
+		f.shows("1=a3 2=b2")
 	})
 }
 

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -81,8 +80,9 @@ func (p *progress) sweep(ctx context.Context, edit *manifest.Append) error {
 	return nil
 }
 
-// evidenceOfLoads returns the files of DMS that a sweep keeps: the first parts, and the last change file of each table. They show whether
-// a later load replaces the rows of the topic, and whether some of those are of another shard.
+// evidenceOfLoads returns the files of DMS that a sweep keeps: the parts of its loads, and the first change file of each table. They show
+// whether a later load replaces the rows of the topic, and whether some of those are of another shard. Any change file would show that. But
+// if the forgotten ones return, they are read again, and must not undo a later one that is skipped.
 func (full *fullInventory) evidenceOfLoads() (kept []*delivery) {
 	var files []*File
 	byFile := make(map[*File]*delivery)
@@ -91,16 +91,17 @@ func (full *fullInventory) evidenceOfLoads() (kept []*delivery) {
 			files, byFile[d.first] = append(files, d.first), d
 		}
 	}
-	tables, lastChanges := tableFolders(files), make(map[string]*delivery)
+	if !slices.ContainsFunc(files, (*File).isFullLoad) {
+		return nil
+	}
+	tables, hasChange := tableFolders(files), make(map[string]bool)
 	for _, f := range ordered(files) {
-		switch {
-		case f.isChangeFile():
-			lastChanges[tables[f]] = byFile[f]
-		case f.isFirstPart():
+		if f.isFullLoad() || !hasChange[tables[f]] {
 			kept = append(kept, byFile[f])
 		}
+		hasChange[tables[f]] = hasChange[tables[f]] || f.isChangeFile()
 	}
-	return slices.AppendSeq(kept, maps.Values(lastChanges))
+	return kept
 }
 
 // noteForgotten keeps in the summary that the topic has rows of files that it no longer knows.

@@ -1,0 +1,167 @@
+package drivers
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// shardedTask writes the files of DMS for some shards, and removes and restores them as a person would.
+type shardedTask struct {
+	*folder
+	*rand.Rand
+	shards  []string
+	listed  map[string]string // the contents of the files, by their names
+	removed map[string]string // those that can come back
+	values  int
+
+	story    []string
+	outcomes []outcomeOfCycle
+}
+
+type outcomeOfCycle struct {
+	rows     string
+	hasAlarm bool // a doubt or a refusal
+	sources  int  // how many a large topic keeps
+}
+
+func (d *shardedTask) writeFile(name, text string) {
+	d.listed[name] = text
+	d.put(name, text)
+}
+
+// row returns a key of a shard with a new value.
+func (d *shardedTask) row(shard string, key int) string {
+	d.values++
+	return fmt.Sprintf("%d,v%d|", 10*slices.Index(d.shards, shard)+key, d.values)
+}
+
+func (d *shardedTask) change(shard string) {
+	d.writeFile(shard+d.clock.UTC().Format("/20060102-150405000.csv"), "U,"+d.row(shard, 1+d.IntN(4)))
+}
+
+// load clears the folder of a shard. The first part may have the rows that it had before.
+func (d *shardedTask) load(shard string) {
+	maps.DeleteFunc(d.removed, func(name, _ string) bool { return strings.HasPrefix(name, shard) })
+	maps.DeleteFunc(d.listed, func(name, _ string) bool { return strings.HasPrefix(name, shard) })
+	d.remove(shard)
+	first := d.row(shard, 1)
+	if d.IntN(2) == 0 {
+		first = fmt.Sprintf("%d,same|", 10*slices.Index(d.shards, shard)+1)
+	}
+	d.writeFile(shard+"/"+load1, first)
+	d.writeFile(shard+"/"+load2, d.row(shard, 2+d.IntN(3)))
+}
+
+// step takes one of some actions on a shard, and then runs a cycle.
+func (d *shardedTask) step(actions ...string) {
+	shard := d.shards[d.IntN(len(d.shards))]
+	action := actions[d.IntN(len(actions))]
+	d.story = append(d.story, action+" "+shard)
+	d.clock = d.clock.Add(3 * time.Hour)
+	switch action {
+	case "load":
+		d.load(shard)
+	case "remove all", "remove changes":
+		names := slices.Sorted(maps.Keys(d.listed))
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return !strings.HasPrefix(name, shard) || action == "remove changes" && strings.Contains(name, "LOAD")
+		})
+		for _, name := range names {
+			d.ok(os.Rename(d.path(name), d.aside(name)))
+			d.removed[name] = d.listed[name]
+			delete(d.listed, name)
+		}
+	case "restore":
+		for name := range d.removed {
+			if strings.HasPrefix(name, shard) {
+				d.ok(os.Rename(d.aside(name), d.path(name)))
+				d.listed[name] = d.removed[name]
+				delete(d.removed, name)
+			}
+		}
+	case "wait": // long enough for a sweep to miss a file, and for another to forget it
+		for range 2 {
+			d.now, d.clock = d.now.Add(31*24*time.Hour), d.clock.Add(31*24*time.Hour)
+			d.change(shard)
+			d.observe()
+		}
+	}
+	d.observe()
+}
+
+// aside returns a path outside of the source, where a removed file keeps its time.
+func (d *shardedTask) aside(name string) string {
+	return d.path("../" + strings.ReplaceAll(name, "/", "-"))
+}
+
+func (d *shardedTask) observe() {
+	_, err := d.try(d.from, d.options...)
+	o := outcomeOfCycle{rows: d.state(), hasAlarm: err != nil}
+	for _, doubt := range d.latest().Doubts {
+		o.hasAlarm = o.hasAlarm || doubt.Kind != manifest.DoubtEmptiedFolder // people who remove files acknowledge that
+	}
+	for _, err := range d.latest().SourcesWithPrefix(d.Context(), "") {
+		d.ok(err)
+		o.sources++
+	}
+	d.outcomes = append(d.outcomes, o)
+}
+
+func runShardedTask(f *folder, seed uint64, sweeps bool) *shardedTask {
+	if sweeps {
+		f.env.Topics.NodeBytes = 2 << 10 // so that a few dozen files are many
+	}
+	d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(seed, 0)), listed: make(map[string]string), removed: make(map[string]string)}
+	d.shards = []string{"eu", "us"}[:1+d.IntN(2)]
+	for _, shard := range d.shards {
+		d.load(shard)
+		for range 40 {
+			d.change(shard)
+		}
+	}
+	d.observe()
+	d.step("remove all", "remove all", "remove changes")
+	d.step("wait")
+	for range 4 {
+		d.step("load", "load", "restore", "remove all", "remove changes", "wait")
+	}
+	return d
+}
+
+// The oracle is a topic that is too small to forget any file.
+func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
+	t.Parallel()
+	forgetful := 0
+	for seed := range uint64(tier.Rounds(t, 3, 10, 100)) {
+		var runs [2][]*shardedTask // in a folder and in a bucket
+		for i, sweeps := range []bool{false, true} {
+			inDMS(t, func(f *folder) { runs[i] = append(runs[i], runShardedTask(f, seed, sweeps)) })
+		}
+		for place, small := range runs[0] {
+			for i, want := range small.outcomes {
+				got := runs[1][place].outcomes[i]
+				if i > 0 && got.sources < runs[1][place].outcomes[i-1].sources {
+					forgetful++
+				}
+				if !got.hasAlarm && got.rows != want.rows {
+					t.Errorf("seed %d, cycle %d of %q:\n got %s\nwant %s, alarm: %t", seed, i, small.story, got.rows, want.rows, want.hasAlarm)
+				}
+				if got.rows != want.rows {
+					break
+				}
+			}
+		}
+	}
+	if forgetful == 0 {
+		t.Error("no sweep has forgotten a file")
+	}
+}
