@@ -323,6 +323,32 @@ func TestANewLoadReplacesALoadThatWasRemovedLongAgo(t *testing.T) {
 	})
 }
 
+func TestANewLoadReplacesALoadWithoutRowsThatWasRemovedLongAgo(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		f.put("eu/"+load1, "")
+		f.putManyChanges("eu")
+		f.add(f.from, append(f.options, "allow-incomplete=true")...)
+		f.removeForWeeks("eu", "eu")
+		f.put("eu/"+load1, "3,c|")
+		f.add(f.from, f.options...)
+		f.shows("3=c")
+	})
+}
+
+func TestAFurtherShardIsAddedToATopicThatHasForgottenFiles(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		f.put("eu/"+load1, "1,a|")
+		f.putManyChanges("eu")
+		f.cycle("1=a2")
+		f.removeForWeeks("eu", "eu")
+		f.put("us/"+load1, "5,e|")
+		f.add(f.from, f.options...)
+		f.put("us/"+load2, "6,f|")
+		f.add(f.from, f.options...)
+		f.shows("1=a2 5=e 6=f")
+	})
+}
+
 func TestAShardThatReturnsAfterASweepEndsWithItsLastChange(t *testing.T) {
 	inDMS(t, func(f *folder) {
 		write := func() {

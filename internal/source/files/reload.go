@@ -118,6 +118,10 @@ func (p *planner) planReload(pending []*step) error {
 	if err != nil {
 		return err
 	}
+	if other != "" && load.isOfFurtherShard() {
+		p.replacesOldParts = false
+		return nil
+	}
 	if other != "" {
 		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s. If the source has all files of both, or those "+
 			"rows should go, run %w. Otherwise use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other,
@@ -372,6 +376,21 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// isOfFurtherShard reports whether a topic that has forgotten files gets new parts beside all folders that it has rows of. They are simply
+// added, since no resync could read the other shards again.
+func (l listedLoad) isOfFurtherShard() bool {
+	if l.summary.Forgotten == "" {
+		return false
+	}
+	return !slices.ContainsFunc(l.parts, func(s *step) bool {
+		home := l.folder.standIn(s.file.resolved).home()
+		sharesFolder := func(d *delivery) bool {
+			return d.first.isOfDMS() && (strings.HasPrefix(home, d.first.home()) || strings.HasPrefix(d.first.home(), home))
+		}
+		return l.states[s] != partUntouched && (l.states[s] != partNew || slices.ContainsFunc(l.full.deliveries, sharesFolder))
+	})
 }
 
 // findShards returns the folders of change files that lie beside a new load, and are of other shards. That is so if such a folder has a load

@@ -87,7 +87,8 @@ func (full *fullInventory) evidenceOfLoads() (kept []*delivery) {
 	var files []*File
 	byFile := make(map[*File]*delivery)
 	for _, d := range full.deliveries {
-		if d.matters() && d.first.isOfDMS() {
+		isPartOfLoad := d.first.isFullLoad() && !d.furthest().IsSuperseded // also without rows
+		if isPartOfLoad || d.matters() && d.first.isOfDMS() {
 			files, byFile[d.first] = append(files, d.first), d
 		}
 	}
