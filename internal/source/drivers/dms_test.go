@@ -349,6 +349,21 @@ func TestAFurtherShardIsAddedToATopicThatHasForgottenFiles(t *testing.T) {
 	})
 }
 
+func TestALoadWithoutRowsInAnotherFolderIsADoubtAfterASweep(t *testing.T) {
+	inDMS(t, func(f *folder) {
+		f.options = append(f.options, "allow-incomplete=true")
+		f.put("v1/"+load1, "1,a|")
+		f.putManyChanges("v1")
+		f.cycle("1=a2")
+		f.removeForWeeks("v1", "v1")
+		f.put("v2/"+load1, "")
+		f.add(f.from, f.options...)
+		if m := f.latest(); !m.HasDoubt(manifest.DoubtInput) {
+			f.Errorf("the doubts are %v", m.Doubts)
+		}
+	})
+}
+
 func TestAShardThatReturnsAfterASweepEndsWithItsLastChange(t *testing.T) {
 	inDMS(t, func(f *folder) {
 		write := func() {

@@ -118,7 +118,9 @@ func (p *planner) planReload(pending []*step) error {
 	if err != nil {
 		return err
 	}
-	if other != "" && load.isOfFurtherShard() {
+	if isFolder := strings.HasSuffix(other, "/"); isFolder && load.isOfFurtherShard() {
+		reason := fmt.Sprintf("a new full load was taken for that of a further shard, so the rows of %s remain; if the table has moved, they are outdated", other)
+		p.doubts = append(p.doubts, manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason})
 		p.replacesOldParts = false
 		return nil
 	}
@@ -379,7 +381,7 @@ func (l listedLoad) findOtherTable(r *reload) (string, error) {
 }
 
 // isOfFurtherShard reports whether a topic that has forgotten files gets new parts beside all folders that it has rows of. They are simply
-// added, since no resync could read the other shards again.
+// added, since a resync would lose the rows of the forgotten files.
 func (l listedLoad) isOfFurtherShard() bool {
 	if l.summary.Forgotten == "" {
 		return false
