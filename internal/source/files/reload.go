@@ -119,7 +119,7 @@ func (p *planner) planReload(pending []*step) error {
 		return err
 	}
 	if isFolder := strings.HasSuffix(other, "/"); isFolder && load.isOfFurtherShard() {
-		reason := fmt.Sprintf("a new full load was taken for that of a further shard, so the rows of %s remain; if the table has moved, they are outdated", other)
+		reason := fmt.Sprintf("a new full load was taken for that of a further shard, so the rows of %s remain; acknowledge that, unless the table has only moved", other)
 		p.doubts = append(p.doubts, manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason})
 		p.replacesOldParts = false
 		return nil
