@@ -176,7 +176,7 @@ func TestTheListedCasesOfLateEventsAreStillUndetected(t *testing.T) {
 		"no id":                  {snapshot, update("new", 5, 0), update(unsentValue, 20, 0)},
 		"trimmed":                {snapshot, update("new", 5, 5), trim, update(unsentValue, 20, 20)},
 		"the clock goes back":    {update("old", 5, 1), update("new", 4, 2), update(unsentValue, 7, 3)},
-		"a late change ties":     {update("new", 2, 2), update("old", 2, 1), update(unsentValue, 3, 3)},
+		"a tie without ids":      {update("new", 2, 0), update("old", 2, 0), update(unsentValue, 3, 0)},
 	} {
 		s := spelledTopic{newAgingTopic(t, "order=event_time", "retention=1h")}
 		for _, events := range imports {

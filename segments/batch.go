@@ -132,13 +132,13 @@ func (b *Batch) EachValue(do func(value []byte)) {
 func (b *Batch) HasEqualHeaders() bool {
 	counts := b.tally.counts
 	hasOneTime := b.tally.minEvent == b.tally.maxEvent && b.columns.arrays[columnEvent].set%b.Len() == 0 && len(b.columns.nanos) == 0
-	return hasOneTime && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
+	return hasOneTime && len(b.columns.changes) == 0 && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
 }
 
 // someValue stands for the value of a row, which is not empty.
 var someValue = []byte("{}")
 
-// Header sets the kind, the key and the times of m to those of a row. The key shares the memory of the batch. The value only
+// Header sets the kind, the key, the times and the change id of m to those of a row. The key shares the memory of the batch. The value only
 // tells whether the row is a tombstone.
 func (b *Batch) Header(row int, m *Message) {
 	c := b.columns
@@ -155,6 +155,10 @@ func (b *Batch) Header(row int, m *Message) {
 	}
 	if nanosBytes*row < len(c.nanos) {
 		m.EventNanos = int32(little.Uint32(c.nanos[nanosBytes*row:]))
+	}
+	m.Change = ChangeID{}
+	if row < len(c.changes) {
+		m.Change = c.changes[row].id
 	}
 }
 

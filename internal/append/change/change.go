@@ -7,6 +7,7 @@
 //	unsent.go    applies that rule to a segment, and marks the values that it cannot be sure of
 //	late.go      corrects that choice behind an event that came late, under order=event_time; timeline.go sorts them
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
+//	contested.go lets change ids break ties under order=event_time, and finds changes that lose to a snapshot
 //	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
 //	losers.go    reads those that have lost under order=event_time
@@ -29,6 +30,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
@@ -110,8 +112,8 @@ func (d *draft) noteSnapshot(step manifest.SnapshotStep) {
 }
 
 func (d *draft) MayGrow() bool {
-	// checkOrder holds the keys of a whole commit, and the memory is enough for those of one segment.
-	holdsKeys := d.times.span.HasCheckedRows() && !d.rule.Keeps()
+	// checkOrder and findContested hold the keys of a whole commit, and the memory is enough for those of one segment.
+	holdsKeys := d.times.span.HasCheckedRows() && (d.rule.ByEvent() || !d.rule.Keeps())
 	return !holdsKeys && !d.hasOmissions && d.needsOfFold(d.run.Version()).isNone()
 }
 
@@ -135,7 +137,12 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	if err := d.checkOrder(ctx, rows, aborted, edit); err != nil {
 		return false, err
 	}
+	contested, err := d.findContested(ctx, rows, aborted, edit)
+	if err != nil {
+		return false, err
+	}
 	needs := d.needsOfFold(rows.Base)
+	needs.hasContestedKeys = len(contested) > 0
 	if !d.hasOmissions && needs.isNone() {
 		return false, nil
 	}
@@ -151,7 +158,11 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
 	c.held.hasWholeRows = hasWholeRows
-	isRewritten, err := c.run(ctx, edit, add)
+	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.SnapshotTime, seed: maphash.MakeSeed()}
+	for _, key := range contested {
+		c.held.want([]byte(key))
+	}
+	isRewritten, err = c.run(ctx, edit, add)
 	if c.isReading && (errors.Is(err, readerlib.ErrSnapshotExpired) || errors.Is(err, objstore.ErrNotFound)) {
 		return false, fmt.Errorf("%w: look up the older rows: %v", manifest.ErrConflict, err) // their files were deleted meanwhile
 	}
@@ -212,6 +223,7 @@ func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*s
 		Reason: c.unsent.reason, AreHidden: !c.mayShowMarks(),
 		IsLogInexact: c.unsent.isLogInexact || (!c.unsent.isEmpty() && c.rows.Base.HasDoubt(manifest.DoubtRestored)),
 	}
+	edit.Doubts = append(edit.Doubts, c.held.contest.doubts()...)
 	if c.held.hasKeptRows {
 		edit.Snapshots = append(edit.Snapshots, manifest.SnapshotStep{HasKeptRows: true})
 	}

@@ -179,7 +179,7 @@ func (s *stream) provable() []bool {
 }
 
 // hiders returns the events that hide an earlier change from event i: they are older than that change, but have arrived after its last
-// copy, and their time is not earlier. A delete without a time of its own gets that of the row.
+// copy, and their time is not earlier. A delete without a time of its own gets that of the row. Ids break a tie.
 func (s *stream) hiders(i int) (older []sent) {
 	e := s.events[i]
 	for j, hidden := range s.events[:i] {
@@ -190,7 +190,8 @@ func (s *stream) hiders(i int) (older []sent) {
 		}
 		for _, o := range behind {
 			takesTime := o.op == "" || o.op == "d" && s.hasColumnTime
-			if o.id == e.from && o.step < hidden.step && (takesTime || o.time >= hidden.time) {
+			losesByID := s.hasIDs && o.op != "" && o.op != "r" && hidden.op != "r" && !s.goesBack
+			if o.id == e.from && o.step < hidden.step && (takesTime || o.time >= hidden.time) && !losesByID {
 				older = append(older, o)
 			}
 		}

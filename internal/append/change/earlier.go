@@ -40,10 +40,11 @@ type key struct {
 	lastStored, oldest *message
 	oldestAt           segments.Position
 
-	isLookedUp bool
-	winner     *message // what the key holds in the compacted view, or nil
-	winnerAt   segments.Position
-	winnerTxn  segments.Null[segments.TxnID] // only while that is open
+	isLookedUp      bool
+	winner          *message // what the key holds in the compacted view, or nil
+	winnerAt        segments.Position
+	winnerPublished segments.Millis
+	winnerTxn       segments.Null[segments.TxnID] // only while that is open
 
 	// Under order=event_time: the winner, or a change with a greater id that has lost to it.
 	newest   *message
@@ -148,7 +149,7 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 			if k.winner, err = e.keep(m); err != nil {
 				return err
 			}
-			k.winnerAt = m.Position
+			k.winnerAt, k.winnerPublished = m.Position, m.PublishTime
 			if k.winnerTxn, err = e.openTxnOf(ctx, m); err != nil {
 				return err
 			}

@@ -41,6 +41,7 @@ type event struct {
 	noLSN bool
 
 	earlier int // how many milliseconds its time lies before that of its step
+	sentAt  int // the step at which the connector has sent it, or 0 if the event does not say
 }
 
 func insert(step, id int, doc string) event { return event{op: "c", step: step, id: id, doc: doc} }
@@ -84,6 +85,9 @@ func (e event) String() string {
 		lsn = "null"
 	}
 	source := fmt.Sprintf(`{"connector":"postgresql","table":"docs","ts_ms":%d,"lsn":%s,"snapshot":"%t"}`, timeOf(e.step-e.earlier), lsn, e.op == "r")
+	if e.sentAt != 0 {
+		source += fmt.Sprintf(`,"ts_ms":%d`, timeOf(e.sentAt))
+	}
 	return fmt.Sprintf(`{"key":%s,"value":{"op":%q,"after":%s,"source":%s}}`, key, e.op, after, source)
 }
 

@@ -26,6 +26,9 @@ type needs struct {
 
 	// A snapshot repairs nothing if its rows lose against the stored ones.
 	checksSnapshot bool
+
+	// Under order=event_time, a change may tie with a newer one, or lose to a snapshot row; see contested.go.
+	hasContestedKeys bool
 }
 
 var onlyRemovingFields = needs{removesFields: true}
@@ -42,8 +45,9 @@ type held struct {
 	needs
 	earlier      *earlier
 	rule         fold.Rule
-	hasUndecided bool // see appender.Rows
-	hasWholeRows bool // see draft.replacesWholeRows
+	hasUndecided bool    // see appender.Rows
+	hasWholeRows bool    // see draft.replacesWholeRows
+	contest      contest // only under order=event_time
 
 	byKey  map[string]*holding
 	wanted []*key // whose stored rows are needed, in the order of the segment, which keeps neighbours in one lookup
@@ -60,8 +64,9 @@ type held struct {
 // holding is what one key holds.
 type holding struct {
 	fold.Row
-	*message // has the value if the fold merges; nil if the key is deleted
-	txn      segments.Null[segments.TxnID]
+	*message  // has the value if the fold merges; nil if the key is deleted
+	txn       segments.Null[segments.TxnID]
+	contender // only under order=event_time
 
 	hasNewMark bool // it is a marked row of the segment
 }
@@ -116,7 +121,8 @@ func (h *held) findTimedDeletes(ctx context.Context, rows iter.Seq2[*appender.Ro
 func (h *held) index(row *appender.Row) {
 	deletes := row.Kind == segments.KindTombstone
 	if h.timesDeletes {
-		if isUntimedDelete(row) && !h.hasTimedDelete[string(row.Key)] {
+		isRepetition := h.hasTimedDelete[string(row.Key)] && row.Change == segments.ChangeID{} // the delete before it may have lost by its id
+		if isUntimedDelete(row) && !isRepetition {
 			h.untimed[row.Position] = true
 			h.want(row.Key)
 		}
@@ -159,9 +165,18 @@ func (h *held) load(ctx context.Context) error {
 		return err
 	}
 	for _, k := range h.wanted {
-		if m := k.winner; m != nil {
-			m.readers++
-			*h.byKey[k.text] = holding{Row: fold.Row{Event: m.time, Deletes: m.deletes}, message: m, txn: k.winnerTxn}
+		m, was := k.winner, h.byKey[k.text]
+		if m == nil {
+			continue
+		}
+		m.readers++
+		*was = holding{Row: fold.Row{Event: m.time, Deletes: m.deletes}, message: m, txn: k.winnerTxn}
+		if h.rule.ByEvent() {
+			value, err := h.earlier.values.read(m.value)
+			if err != nil {
+				return err
+			}
+			was.contender = h.contest.contenderOf(m.id, k.winnerPublished, value)
 		}
 	}
 	return nil
@@ -176,6 +191,7 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	if m.Key == nil {
 		return nil, nil
 	}
+	h.contest.follow(row)
 	was := h.byKey[string(m.Key)]
 	if was == nil && m.Exactness == segments.Exact {
 		return nil, nil
@@ -188,6 +204,9 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	repeatsOpenDelete := h.timesDeletes && isUntimedDelete(row) && was.Deletes && mayBeTakenBack
 	if h.untimed[m.Position] || repeatsOpenDelete {
 		fold.SetRank(m, was.Event)
+	}
+	if h.rule.ByEvent() && !mayBeTakenBack {
+		h.contest.judge(row, was)
 	}
 	effect, value := h.rule.Next(was.Row, fold.RowOf(m)), m.Value
 	if effect == fold.Keep {
@@ -208,6 +227,9 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 		h.earlier.values.release(was.message)
 	}
 	*was = holding{Row: fold.RowOf(m), txn: m.Txn, hasNewMark: m.Exactness != segments.Exact}
+	if h.rule.ByEvent() {
+		was.contender = h.contest.contenderOf(m.Change, m.PublishTime, m.Value)
+	}
 	if h.rule.Merges() && !was.Deletes {
 		was.message = &message{exactness: m.Exactness, readers: 1}
 		was.value, err = h.earlier.values.keep(value)

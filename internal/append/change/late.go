@@ -20,9 +20,10 @@ import (
 // as a rival, and the row is marked if that would give it other values.
 //
 // The log is read wherever it could change the result, so that does not depend on which messages are stored. There is one exception,
-// because it would cost a search of the log for every row: a stored change stays hidden behind an older one that has replaced it.
+// because it would cost a search of the log for every row: a stored change stays hidden behind an older one that has replaced it by
+// its time.
 
-// readLate comes before rowBefore. It reads how the stored messages of each key end, and gives deletes the times that they will be stored with.
+// readLate comes before rowBefore. It reads how the stored messages of each key end, and gives its rows the times that they will be stored with.
 func (u *unsent) readLate(ctx context.Context) error {
 	var keys []*key
 	for _, f := range u.fills {
@@ -38,7 +39,7 @@ func (u *unsent) readLate(ctx context.Context) error {
 		}
 	}
 	for k := range needsLosers {
-		timeDeletes(k)
+		setStoredTimes(k)
 	}
 	return u.earlier.readLosers(ctx, needsLosers, slices.ContainsFunc(u.fills, (*fill).hasID))
 }
@@ -66,18 +67,19 @@ func (f *fill) mayFollow(m *message) bool {
 
 func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
 
-// timeDeletes gives the deletes of the segment that lack a time that of their row, as held will.
-func timeDeletes(k *key) {
-	held := fold.Untimed
-	if k.winner != nil {
-		held = k.winner.time
-	}
+// setStoredTimes changes the times of a key's rows in the segment as held will. A delete that lacks a time gets that of its row, and
+// the older change of a tie gets an earlier one.
+func setStoredTimes(k *key) {
+	held := cmp.Or(k.winner, &message{time: fold.Untimed})
 	for _, m := range k.messages() {
 		if m.takesTime {
-			m.time = held
+			m.time = held.time
 		}
-		if held.Before(m.time) {
-			held = m.time
+		if losesTie(m.time, m.id, held.time, held.id) {
+			m.time = fold.JustBefore(m.time)
+		}
+		if !m.time.Before(held.time) {
+			held = m
 		}
 	}
 }

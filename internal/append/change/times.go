@@ -24,7 +24,8 @@ import (
 // eventTimes is what the records of a segment have shown.
 type eventTimes struct {
 	span                     order.Span
-	hasUntimed, hasOtherUnit bool // the doubt was raised
+	snapshot                 segments.Millis // for Append.SnapshotTime
+	hasUntimed, hasOtherUnit bool            // the doubt was raised
 }
 
 // checkTimes takes a record that has just added rows.
@@ -38,9 +39,11 @@ func (d *draft) checkTimes(rec *appender.Record, at segments.Position) {
 	needsTime := d.rule.ByEvent() && rec.Timing != format.TimingUnchecked
 	for i := range rec.Messages {
 		switch m := &rec.Messages[i]; {
+		case m.Key == nil && rec.Truncates == nil:
+		case m.EventTime.Valid && d.rule.ByEvent():
+			d.noteChange(rec, m)
 		case rec.Truncates != nil:
 			d.hasUntimedDelete = d.hasUntimedDelete || !m.EventTime.Valid
-		case m.Key == nil:
 		case m.EventTime.Valid:
 			times.span.Add(fold.Rank(m), rec.Timing == format.TimingOfColumn)
 		case rec.IsChange && m.Kind == segments.KindTombstone:
@@ -59,10 +62,12 @@ func (d *draft) checkOrder(ctx context.Context, rows appender.Rows, aborted txnf
 	if d.rule.Keeps() || d.rule.KeepsAll() {
 		return nil
 	}
-	at, err := d.order.FindOlder(ctx, d.run.Topic(), order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted), Base: rows.Base})
+	hasColumnTime := func(row *appender.Row) bool { return row.Timing == format.TimingOfColumn }
+	segment := order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted, hasColumnTime), Base: rows.Base}
+	at, err := d.order.FindOlder(ctx, d.run.Topic(), segment)
 	var reason string
 	switch {
-	case errors.Is(err, segments.ErrCorrupt), errors.Is(err, manifest.ErrMissing): // damage must not stop the ingests
+	case isDamage(err):
 		reason = fmt.Sprintf("a row after position %s may have replaced one with a newer event time, which lies in a damaged segment", rows.Covers.After)
 	case err != nil:
 		return fmt.Errorf("check the order of event times: %w", err)
@@ -75,8 +80,13 @@ func (d *draft) checkOrder(ctx context.Context, rows appender.Rows, aborted txnf
 	return nil
 }
 
+// isDamage reports whether a check has failed because of a damaged segment. That must not stop the ingests.
+func isDamage(err error) bool {
+	return errors.Is(err, segments.ErrCorrupt) || errors.Is(err, manifest.ErrMissing)
+}
+
 // orderedRows yields the rows that can replace others.
-func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs) iter.Seq2[order.Row, error] {
+func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, isChecked func(*appender.Row) bool) iter.Seq2[order.Row, error] {
 	return func(yield func(order.Row, error) bool) {
 		for m, err := range rows.All(ctx, segments.Headers) {
 			if err != nil {
@@ -86,7 +96,8 @@ func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs)
 			if m.Key == nil || aborted.Hides(m.Kind, m.Txn) {
 				continue
 			}
-			row := order.Row{Key: m.Key, Position: m.Position, Time: fold.Rank(&m.Message), IsChecked: m.Timing == format.TimingOfColumn}
+			row := order.RowOf(&m.Message)
+			row.IsChecked = isChecked(m)
 			if !yield(row, nil) {
 				return
 			}

@@ -39,6 +39,15 @@ func MaxRank(info *segments.Info) segments.Instant {
 	return RankOf(info.MaxEvent, segments.NanosPerMilli-1)
 }
 
+// JustBefore returns a rank that loses to another one, which must not be Untimed. It is a nanosecond earlier, or a millisecond if
+// the other has no finer part.
+func JustBefore(rank segments.Instant) segments.Instant {
+	if rank.Nanos > 0 {
+		return segments.Instant{Millis: rank.Millis, Nanos: rank.Nanos - 1}
+	}
+	return segments.Instant{Millis: rank.Millis - 1}
+}
+
 // Later returns the later of two ranks. A new message with it replaces messages with either.
 func Later(a, b segments.Instant) segments.Instant {
 	if a.Before(b) {

@@ -11,6 +11,8 @@
 // A large import of unordered rows would look up all its keys in all its earlier segments. So once its lookups have cost as
 // much as reading the headers of the topic, it reads them into an index, each segment once. Then only the candidates whose key
 // ever had a newer time are looked up.
+//
+// In topics that order by event time, the same steps find the rows that tie with the row of their key, or lose to it; see contested.go.
 package order
 
 import (
@@ -50,7 +52,8 @@ type Span struct {
 	newest   segments.Instant // of all rows
 	oldest   segments.Instant // of the checked rows, if hasRows
 	hasRows  bool
-	goesBack bool // a checked row is older than a row before it
+	goesBack bool  // a checked row is older than a row before it
+	lsn      int64 // the greatest one of AddChange
 }
 
 // NewSpan returns the Span of an empty segment.
@@ -75,7 +78,13 @@ type Row struct {
 	Key       []byte
 	Position  segments.Position
 	Time      segments.Instant // or fold.Untimed
+	Change    segments.ChangeID
 	IsChecked bool
+}
+
+// RowOf returns a message as a Row that is not checked. It shares the memory of the key.
+func RowOf(m *segments.Message) Row {
+	return Row{Key: m.Key, Position: m.Position, Time: fold.Rank(m), Change: m.Change}
 }
 
 // Segment is a segment that is about to be committed.
@@ -106,7 +115,14 @@ func (c *Checker) FindOlder(ctx context.Context, t *manifest.Topic, s Segment) (
 	if candidates, err = c.narrow(ctx, t, newer, candidates); err != nil {
 		return segments.None, err
 	}
-	return lookUp(ctx, t, candidates)
+	older = segments.None
+	err = lookUp(ctx, t, candidates, func(row, held Row) (goesOn bool) {
+		if row.Time.Before(held.Time) {
+			older = row.Position
+		}
+		return older.IsNone()
+	})
+	return older, err
 }
 
 // segmentsAfter returns the segments of the compacted view that may have a row with a later time than at, and a time that
@@ -131,10 +147,11 @@ func segmentsAfter(ctx context.Context, m *manifest.Manifest, at segments.Instan
 	return found, newest, nil
 }
 
-// candidate is the first row of its key in a segment, if the topic may have a newer one.
+// candidate is a row of a segment that must be compared with the stored row of its key, if that has a time after bound.
 type candidate struct {
 	Row
 	digest segments.Digest
+	bound  segments.Instant
 }
 
 // compareWithin returns the position of a row that replaces a newer one of the same segment. If there is none, it returns the
@@ -154,7 +171,7 @@ func compareWithin(h segments.Hasher, rows iter.Seq2[Row, error], newest segment
 		case isRepeated && row.Time.Before(held):
 			return row.Position, nil, nil
 		case !isRepeated && row.Time.Before(newest):
-			candidates = append(candidates, candidate{row, digest})
+			candidates = append(candidates, candidate{row, digest, row.Time})
 		}
 	}
 	return segments.None, candidates, nil
@@ -192,7 +209,7 @@ func (c *Checker) narrow(ctx context.Context, t *manifest.Topic, newer []*manife
 		if err != nil {
 			return nil, err
 		}
-		if row.Time.Before(newest) {
+		if row.bound.Before(newest) {
 			left = append(left, row)
 		}
 	}
@@ -226,14 +243,14 @@ func (c *Checker) addToIndex(ctx context.Context, t *manifest.Topic, s *manifest
 // lookupKeys is how many keys are looked up at once. Each lookup can read all headers of the topic.
 const lookupKeys = 1 << 16
 
-// lookUp returns the position of a candidate that is older than the row of its key in the topic, or None.
-func lookUp(ctx context.Context, t *manifest.Topic, candidates []candidate) (segments.Position, error) {
+// lookUp calls compare for each candidate whose key has a row in the topic, until that returns false.
+func lookUp(ctx context.Context, t *manifest.Topic, candidates []candidate, compare func(row, held Row) (goesOn bool)) error {
 	if len(candidates) == 0 {
-		return segments.None, nil
+		return nil
 	}
 	reader, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, HeadersOnly: true})
 	if err != nil {
-		return segments.None, err
+		return err
 	}
 	for some := range slices.Chunk(candidates, lookupKeys) {
 		keys := make([][]byte, len(some))
@@ -242,13 +259,13 @@ func lookUp(ctx context.Context, t *manifest.Topic, candidates []candidate) (seg
 		}
 		found, err := reader.Winners(ctx, keys)
 		if err != nil {
-			return segments.None, err
+			return err
 		}
 		for i := range found {
-			if some[i].Time.Before(fold.Rank(&found[i].V)) {
-				return some[i].Position, nil
+			if found[i].Valid && !compare(some[i].Row, RowOf(&found[i].V)) {
+				return nil
 			}
 		}
 	}
-	return segments.None, nil
+	return nil
 }
