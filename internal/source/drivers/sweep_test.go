@@ -165,3 +165,37 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 		t.Error("no sweep has forgotten a file")
 	}
 }
+
+func TestAResyncLacksNoFileOnceAllForgottenOnesAreBack(t *testing.T) {
+	t.Parallel()
+	for _, withheld := range []string{"none", "one file", "one row"} {
+		inDMS(t, func(f *folder) {
+			f.env.Topics.NodeBytes = 2 << 10
+			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(0, 0)), listed: make(map[string]string), removed: make(map[string]string), shards: []string{"eu"}}
+			d.load("eu")
+			for range 2 { // two sweeps forget files
+				for range 40 {
+					d.change("eu")
+				}
+				d.observe()
+				d.step("remove changes")
+				d.step("wait")
+			}
+			if f.gaps(f.from, f.options...).Lost == "" {
+				t.Fatal("no file is missed")
+			}
+
+			name := slices.Sorted(maps.Keys(d.removed))[5]
+			switch withheld {
+			case "one file":
+				delete(d.removed, name)
+			case "one row":
+				f.ok(os.WriteFile(d.aside(name), []byte("U,1,other\n"), 0o600))
+			}
+			d.step("restore")
+			if lost := f.gaps(f.from, f.options...).Lost; (lost == "") != (withheld == "none") || (lost != "" && !strings.Contains(lost, "is back")) {
+				t.Errorf("with %s withheld, the source lacks %q", withheld, lost)
+			}
+		})
+	}
+}

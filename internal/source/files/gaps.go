@@ -66,7 +66,9 @@ func (t *target) fileGaps(ctx context.Context, in Found, hasKey bool) (source.Ga
 			return source.Gaps{}, err
 		}
 	}
-	finder := gapFinder{plan: p, planSettings: settings, listing: in.Files, known: known, probe: probe, hasForgotten: inv.summary.Forgotten != ""}
+	finder := gapFinder{plan: p, planSettings: settings, listing: in.Files, known: known, probe: probe}
+	// The times of returned files are no longer those by which the topic has first ordered them.
+	finder.hasForgotten = inv.summary.lacksFiles(known, settings.folder) || (inv.summary.Forgotten != "" && settings.fileOrder == source.ByTime)
 	gaps, err := finder.find(t.Latest.Settings)
 	if err != nil {
 		return gaps, err
@@ -106,7 +108,7 @@ type gapFinder struct {
 	listing      []*File
 	known        *fullInventory // as it is after the plan's moves and reload
 	probe        probe
-	hasForgotten bool // a sweep has forgotten files
+	hasForgotten bool // a sweep has forgotten files, which may not all be back
 }
 
 // find returns the gaps for a topic with some settings.
@@ -125,6 +127,9 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 		}
 	}
 	gaps.Lost, gaps.HasHoles = g.lostFiles()
+	if last := g.summary.Forgotten; gaps.Lost == last && slices.ContainsFunc(g.listing, func(f *File) bool { return f.resolved == last }) {
+		gaps.Lost = "files that are known to be complete (" + last + " is back, but the topic has forgotten the files up to it, and cannot confirm them all)"
+	}
 	if !gaps.HasHoles && g.folder.givesOrder() && !topic.EventTimeOrder {
 		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe, timesBeforeMove: g.known.timesBeforeMove(g.set, g.listing)}
 		found, err := order.findMisordered(nil, g.listing)
@@ -213,7 +218,7 @@ func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 			lost = cmp.Or(lost, d.first.Name) // its name says nothing about its place in the order
 		}
 	}
-	if g.summary.Forgotten != "" {
+	if g.hasForgotten && g.summary.Forgotten != "" { // a reload ends that
 		forgotten := g.folder.standIn(g.summary.Forgotten)
 		names, isGone[forgotten] = append(names, forgotten), true
 	}

@@ -470,7 +470,8 @@ func (p *planner) addReload(r *reload) {
 			names = append(names, p.folder.firstName(s.file, s.note))
 		}
 	}
-	p.summary.Count, p.summary.Mark, p.summary.Forgotten = 0, "", ""
+	p.summary.Count, p.summary.Mark = 0, ""
+	p.summary.Forgotten, p.summary.ForgottenSum = "", 0
 	p.summary.raiseMark(p.folder, names)
 	r.summary = p.summary
 	p.reload = r

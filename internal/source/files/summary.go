@@ -31,6 +31,10 @@ type summary struct {
 	SweptAt   time.Time `json:"swept_at,omitzero"`   // of the last search for files that are gone
 	Forgotten string    `json:"forgotten,omitempty"` // the last file in order that a sweep has forgotten, for a resync
 
+	// ForgottenSum is the sum of the checksums of all files through Forgotten, among which are all that were forgotten. So it shows
+	// when the topic has read them all again. It is 0 if that cannot be told.
+	ForgottenSum uint64 `json:"forgotten_sum,string,omitzero"`
+
 	revision int64 // counts the changes, so that a slow import does not store an older summary
 }
 

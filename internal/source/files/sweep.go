@@ -3,9 +3,12 @@ package files
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -111,16 +114,62 @@ func (p *progress) noteForgotten(full *fullInventory, forget []string) {
 	for _, name := range forget {
 		isForgotten[name] = true
 	}
-	var names []*File
-	if p.summary.Forgotten != "" {
-		names = append(names, p.folder.standIn(p.summary.Forgotten))
-	}
+	var forgotten []*File
 	for _, d := range full.deliveries {
 		if d.matters() && !slices.ContainsFunc(d.paths, func(k *knownPath) bool { return !isForgotten[k.state.Name] }) {
-			names = append(names, d.first)
+			forgotten = append(forgotten, d.first)
 		}
 	}
-	if len(names) > 0 {
-		p.summary.Forgotten = ordered(names)[len(names)-1].ID
+	if len(forgotten) == 0 {
+		return
 	}
+	s := &p.summary
+	if !s.lacksFiles(full, p.folder) {
+		s.Forgotten = ordered(forgotten)[len(forgotten)-1].ID
+		s.ForgottenSum = full.sumThrough(p.folder.standIn(s.Forgotten))
+		return
+	}
+
+	// The sum can only be continued by files behind those that it has.
+	before := p.folder.standIn(s.Forgotten)
+	forgotten = ordered(append(forgotten, before))
+	last := forgotten[len(forgotten)-1]
+	if s.ForgottenSum != 0 && forgotten[0] == before {
+		s.ForgottenSum += full.sumThrough(last) - full.sumThrough(before)
+	} else {
+		s.ForgottenSum = 0
+	}
+	s.Forgotten = last.ID
+}
+
+// lacksFiles reports whether a sweep has forgotten files that the topic may not have read again.
+func (s *summary) lacksFiles(full *fullInventory, folder inputFolder) bool {
+	if s.Forgotten == "" {
+		return false
+	}
+	return s.ForgottenSum == 0 || s.ForgottenSum != full.sumThrough(folder.standIn(s.Forgotten))
+}
+
+// sumThrough adds the checksums of the known files with rows, in order, up to and including the place of last. A checksum covers the
+// name and the size of a file, and the last line that was read.
+func (full *fullInventory) sumThrough(last *File) (sum uint64) {
+	var names []*File
+	checksums := make(map[*File]uint64)
+	for _, d := range full.deliveries {
+		if !d.matters() {
+			continue
+		}
+		k := d.furthest()
+		checksum := xxhash.Sum64String(fmt.Sprint(d.first.ID, k.state.Lines, k.cursor.Lines, k.cursor.Last))
+		if d.first.ID == last.ID {
+			sum += checksum
+		} else {
+			names, checksums[d.first] = append(names, d.first), checksum
+		}
+	}
+	names = ordered(append(names, last))
+	for _, name := range names[:slices.Index(names, last)] {
+		sum += checksums[name]
+	}
+	return sum
 }
