@@ -67,7 +67,7 @@ func mayBeSnapshotRow(time segments.Instant, id segments.ChangeID, snapshotTime 
 // noteChange takes a message with an event time while the segment fills.
 func (d *draft) noteChange(rec *appender.Record, m *segments.Message) {
 	from := origin{rec.IsChange, rec.Event, rec.Timing}
-	d.times.span.AddChange(fold.Rank(m), m.Change.LSN, from.isFromLog(m))
+	order.AddChange(&d.times.span, fold.Rank(m), m.Change.LSN, from.isFromLog(m))
 	if rec.Truncates == nil && from.isDatedBySnapshot(m) {
 		d.times.snapshot = max(d.times.snapshot, m.EventTime.V)
 	}
@@ -89,7 +89,7 @@ func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted t
 		return mayOverlap || losesTie(row.Time, row.Change, held.Time, held.Change)
 	}
 	segment := order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted, isChecked), Base: rows.Base}
-	keys, err := d.order.FindContested(ctx, d.run.Topic(), segment, contests)
+	keys, err := order.FindContested(ctx, d.order, d.run.Topic(), segment, contests)
 	if isDamage(err) {
 		reason := fmt.Sprintf("the changes after position %s could not be compared with rows that lie in a damaged segment", rows.Covers.After)
 		edit.Doubts = append(edit.Doubts, manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason})

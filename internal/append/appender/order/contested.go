@@ -10,8 +10,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// AddChange is Add for FindContested. A row also goes back if it has the time of an earlier row and a smaller LSN, which is 0 if unknown.
-func (s *Span) AddChange(at segments.Instant, lsn int64, isChecked bool) {
+// AddChange is Span.Add for FindContested. A row also goes back if it has the time of an earlier row and a smaller LSN, which is 0 if unknown.
+func AddChange(s *Span, at segments.Instant, lsn int64, isChecked bool) {
 	if isChecked && at == s.newest && lsn < s.lsn {
 		s.goesBack = true
 	}
@@ -24,7 +24,7 @@ func (s *Span) AddChange(at segments.Instant, lsn int64, isChecked bool) {
 // and if it has the same time and no smaller LSN. The keys are sorted, and belong to the caller.
 //
 // A backfill's checker sees only the rows of its own split.
-func (c *Checker) FindContested(ctx context.Context, t *manifest.Topic, s Segment, contests func(row, held Row) bool) ([]string, error) {
+func FindContested(ctx context.Context, c *Checker, t *manifest.Topic, s Segment, contests func(row, held Row) bool) ([]string, error) {
 	if !s.hasRows {
 		return nil, nil
 	}
