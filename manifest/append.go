@@ -63,8 +63,7 @@ type Append struct {
 	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
 	Snapshots []SnapshotStep
 
-	// SnapshotTime replaces that of the topic if it is later. It is 0 if there are no such rows.
-	SnapshotTime segments.Millis
+	StreamTimes StreamTimes // of the rows; they are joined with those of the topic
 
 	LostValues LostValues // is applied after Snapshots
 
@@ -120,7 +119,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	m.followSnapshots(e.Snapshots)
-	m.SnapshotTime = max(m.SnapshotTime, e.SnapshotTime)
+	m.StreamTimes = m.StreamTimes.Join(e.StreamTimes)
 	e.LostValues.applyRows(m)
 	var producers []change[Producer]
 	for _, p := range e.Producers {

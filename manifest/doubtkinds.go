@@ -163,9 +163,9 @@ var doubtRules = []doubtRule{
 
 	// The log has all changes. A resync under the same order raises it again.
 	{DoubtSnapshotOverlap, ofRows, []settles{by(jobreport.Resync), byRebuildInPositionOrder}, rebuildInPositionOrder,
-		"if the events of each key arrive in order, as in one Kafka partition, run `compact set TOPIC order=position` and `compact repair TOPIC`; " +
-			"if the sync file sets order, change it there too. Otherwise compare the rows that changed during the snapshot with the database, " +
-			"and run `compact acknowledge TOPIC snapshot_overlap`"},
+		"only if no event or file has come late or twice, as in a Kafka topic, run `compact set TOPIC order=position` and `compact repair TOPIC`; " +
+			"if the sync file sets order, change it there too. Otherwise take a new snapshot while the table is idle, which corrects all rows " +
+			"except those whose delete has lost; then run `compact acknowledge TOPIC snapshot_overlap`"},
 
 	{DoubtLostColumn, ofQueries, nil, nil, "check the queries that use the column, then run `compact acknowledge TOPIC lost_column`"},
 }

@@ -131,9 +131,7 @@ type Manifest struct {
 	// the source since. It is optional: releases up to 0.5.0 neither set nor clear it.
 	EditedIn Version `json:"edited_in,string,omitempty"`
 
-	// SnapshotTime is the latest event time that a connector has given to a snapshot row under order=event_time, or 0. It is optional:
-	// without it, a change that loses to such a row raises no DoubtSnapshotOverlap.
-	SnapshotTime segments.Millis `json:"snapshot_time,omitzero"`
+	StreamTimes StreamTimes `json:"stream_times,omitzero"`
 
 	// ResyncedAs lists the folds and orders under which resyncs have added differences.
 	ResyncedAs []string `json:"resynced_as,omitempty"`

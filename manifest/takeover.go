@@ -57,7 +57,7 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 	}
 	e.takeLogs(m, taken)
 	e.takeFeatures(m)
-	m.SnapshotTime = max(m.SnapshotTime, e.From.SnapshotTime)
+	m.StreamTimes = m.StreamTimes.Join(e.From.StreamTimes)
 	var erasures []change[Erasure]
 	for _, erasure := range e.Erasures {
 		erasures = append(erasures, put(erasure))

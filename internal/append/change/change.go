@@ -8,6 +8,7 @@
 //	late.go      corrects that choice behind an event that came late, under order=event_time; timeline.go sorts them
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
 //	contested.go lets change ids break ties under order=event_time, and finds changes that lose to a snapshot
+//	streamspan.go tells which segments and keys can have either
 //	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
 //	losers.go    reads those that have lost under order=event_time
@@ -113,7 +114,7 @@ func (d *draft) noteSnapshot(step manifest.SnapshotStep) {
 
 func (d *draft) MayGrow() bool {
 	// checkOrder and findContested hold the keys of a whole commit, and the memory is enough for those of one segment.
-	holdsKeys := d.times.span.HasCheckedRows() && (d.rule.ByEvent() || !d.rule.Keeps())
+	holdsKeys := (d.times.span.HasCheckedRows() && !d.rule.Keeps()) || d.times.stream.hasChanges()
 	return !holdsKeys && !d.hasOmissions && d.needsOfFold(d.run.Version()).isNone()
 }
 
@@ -158,7 +159,7 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
 	c.held.hasWholeRows = hasWholeRows
-	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.SnapshotTime, seed: maphash.MakeSeed()}
+	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.StreamTimes.Snapshot, seed: maphash.MakeSeed()}
 	for _, key := range contested {
 		c.held.want([]byte(key))
 	}

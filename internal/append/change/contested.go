@@ -1,7 +1,6 @@
 package change
 
 import (
-	"context"
 	"fmt"
 	"hash/maphash"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
-	"github.com/ledgerfold/ledgerfold/txnfilter"
 )
 
 // Under order=event_time, the fold sees only event times. Change events tell more, and contest its choice in two cases.
@@ -28,9 +26,10 @@ import (
 // The connector may also send a change that the row already has, and nothing tells the two apart. So a change that is sent after a
 // snapshot row, differs from it and loses to it raises a doubt. One that was sent before the row is merely late.
 //
-// A stored message does not say whether it is a snapshot row. It counts as one if it has no id and is not after Manifest.SnapshotTime.
+// A stored message does not say whether it is a snapshot row. It counts as one if it has no id and is not after StreamTimes.Snapshot.
+// So a change without an id that is resent from before a snapshot can raise the doubt, too.
 //
-// Package order finds the keys to which this may happen, usually without reading anything. held then follows those keys exactly.
+// streamspan.go finds the keys to which this may happen, usually without reading anything. held then follows those keys exactly.
 
 // origin is what the two rules need to know about the record of a message.
 type origin struct {
@@ -41,7 +40,7 @@ type origin struct {
 
 func originOf(row *appender.Row) origin { return origin{row.IsChange, row.Event, row.Timing} }
 
-// isFromLog reports whether a connector has read a message from the log of its database. If tables share a topic, only ids tell that.
+// isFromLog reports whether a connector has read a message from the log of its database. Of a TRUNCATE, only its id tells that.
 func (o origin) isFromLog(m *segments.Message) bool {
 	hasID := m.Change != segments.ChangeID{}
 	return o.isChange && o.timing != format.TimingUnchecked && (hasID || o.event == format.StreamedEvent)
@@ -52,53 +51,23 @@ func (o origin) isDatedBySnapshot(m *segments.Message) bool {
 	return isSnapshotRow(o.isChange, o.event) && o.timing == format.TimingOfRecord && m.EventTime.Valid && !o.isFromLog(m)
 }
 
-// losesTie reports whether a change has the event time of the one that its key holds, while their ids prove that it is older. Both parts
-// of the ids must agree, because a clock can go back, and so can the LSN after a move to another server.
-func losesTie(time segments.Instant, id segments.ChangeID, heldTime segments.Instant, held segments.ChangeID) bool {
-	isOlder := id.LSN != 0 && id.LSN < held.LSN && id.Time <= held.Time
-	return isOlder && time == heldTime && time != fold.Untimed
+// losesTie reports whether a change has the event time of the one that its key holds, while their ids prove that it is older.
+//
+// The LSN alone proves nothing: it can go back after a move to another server. Postgres also logs an insert before that waits for the
+// transaction which deletes its key, so the insert can have the smaller LSN. Only the commit time puts a row before a delete.
+func losesTie(row, held order.Row) bool {
+	id, other := row.Change, held.Change
+	if row.Time != held.Time || row.Time == fold.Untimed || id.Time == 0 || id.LSN >= other.LSN {
+		return false
+	}
+	mayHaveWaited := !row.Deletes && held.Deletes
+	return id.Time < other.Time || (id.Time == other.Time && !mayHaveWaited)
 }
 
-// mayBeSnapshotRow reports whether a message with a time and an id can be a row of the snapshots so far.
-func mayBeSnapshotRow(time segments.Instant, id segments.ChangeID, snapshotTime segments.Millis) bool {
-	return id == segments.ChangeID{} && snapshotTime != 0 && time.Millis <= snapshotTime
-}
-
-// noteChange takes a message with an event time while the segment fills.
-func (d *draft) noteChange(rec *appender.Record, m *segments.Message) {
-	from := origin{rec.IsChange, rec.Event, rec.Timing}
-	order.AddChange(&d.times.span, fold.Rank(m), m.Change.LSN, from.isFromLog(m))
-	if rec.Truncates == nil && from.isDatedBySnapshot(m) {
-		d.times.snapshot = max(d.times.snapshot, m.EventTime.V)
-	}
-}
-
-// findContested returns the keys of a segment that may have a tie or an overlap.
-func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) ([]string, error) {
-	if !d.rule.ByEvent() {
-		return nil, nil
-	}
-	edit.SnapshotTime = d.times.snapshot
-	snapshotTime := max(rows.Base.SnapshotTime, d.times.snapshot)
-	isChecked := func(row *appender.Row) bool {
-		mayContest := row.Change.LSN != 0 || row.EventTime.V <= snapshotTime
-		return mayContest && originOf(row).isFromLog(&row.Message)
-	}
-	contests := func(row, held order.Row) bool {
-		mayOverlap := row.Time.Before(held.Time) && mayBeSnapshotRow(held.Time, held.Change, snapshotTime)
-		return mayOverlap || losesTie(row.Time, row.Change, held.Time, held.Change)
-	}
-	segment := order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted, isChecked), Base: rows.Base}
-	keys, err := order.FindContested(ctx, d.order, d.run.Topic(), segment, contests)
-	if isDamage(err) {
-		reason := fmt.Sprintf("the changes after position %s could not be compared with rows that lie in a damaged segment", rows.Covers.After)
-		edit.Doubts = append(edit.Doubts, manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason})
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("check the order of change events: %w", err)
-	}
-	return keys, nil
+// mayLoseToSnapshot reports whether a change is older than a row that can be one of the snapshots so far.
+func mayLoseToSnapshot(row, held order.Row, snapshotTime segments.Millis) bool {
+	mayBeSnapshotRow := !held.Deletes && held.Change == segments.ChangeID{} && snapshotTime != 0 && held.Time.Millis <= snapshotTime
+	return mayBeSnapshotRow && row.Time.Before(held.Time)
 }
 
 // contest applies the two rules to the rows of the second pass.
@@ -136,12 +105,13 @@ func (c *contest) judge(row *appender.Row, held *holding) {
 	if !row.EventTime.Valid || !originOf(row).isFromLog(&row.Message) {
 		return
 	}
-	time := fold.Rank(&row.Message)
-	if losesTie(time, row.Change, held.Event, held.contender.id) {
-		fold.SetRank(&row.Message, fold.JustBefore(time))
+	next := order.RowOf(&row.Message)
+	winner := order.Row{Time: held.Event, Change: held.contender.id, Deletes: held.Deletes}
+	if losesTie(next, winner) {
+		fold.SetRank(&row.Message, fold.JustBefore(next.Time))
 		return
 	}
-	losesToSnapshot := time.Before(held.Event) && !held.Deletes && mayBeSnapshotRow(held.Event, held.contender.id, c.snapshotTime)
+	losesToSnapshot := mayLoseToSnapshot(next, winner, c.snapshotTime)
 	wasSentLater := row.PublishTime != c.runTime && row.PublishTime >= held.contender.published
 	if row.Timing != format.TimingOfRecord || !losesToSnapshot || !wasSentLater || c.overlapAt.Valid {
 		return
@@ -156,7 +126,7 @@ func (c *contest) doubts() []manifest.Doubt {
 	if !c.overlapAt.Valid {
 		return nil
 	}
-	reason := fmt.Sprintf("the change at position %s was sent after the snapshot row of its key, but has lost to it, "+
-		"because the topic has order=event_time and the connector has given that row a later time", c.overlapAt.V)
+	reason := fmt.Sprintf("changes from position %s on were sent after a snapshot, but have lost to rows that may lack them, "+
+		"because the topic has order=event_time and the connector has given those rows a later time", c.overlapAt.V)
 	return []manifest.Doubt{{Kind: manifest.DoubtSnapshotOverlap, Reason: reason}}
 }

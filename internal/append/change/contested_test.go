@@ -29,7 +29,7 @@ func TestChangeIDsBreakTies(t *testing.T) {
 	}{
 		"an update":                 {[]event{update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
 		"a delete and its null":     {[]event{insert(2, 1, "B").at(1), remove(1, 1), null(1)}, "1=B"},
-		"an insert after its end":   {[]event{remove(2, 1).at(1), insert(1, 1, "A")}, ""},
+		"an insert that has waited": {[]event{insert(1, 1, "A"), remove(3, 1).at(2), null(1), insert(2, 1, "B")}, "1=B"},
 		"a TRUNCATE":                {[]event{insert(2, 1, "B").at(1), truncate(1)}, "1=B"},
 		"a part that comes again":   {[]event{update(1, 1, "A"), update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
 		"an unsent column after it": {[]event{update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)}, "1=B"},
@@ -44,6 +44,17 @@ func TestChangeIDsBreakTies(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnLSNWithoutACommitTimeBreaksNoTie(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.settings.Format.EventTime = "at"
+	withoutTime := func(e event) event {
+		e.earlier = int(timeOf(e.step))
+		return e.with(`"at":"2026-01-01T00:00:00Z"`)
+	}
+	to.send(withoutTime(insert(900, 1, "A")), withoutTime(update(5, 1, "B"))) // after a move to another server
+	to.wantRows("1=B")
 }
 
 func TestAChangeThatLosesToItsSnapshotRowIsADoubt(t *testing.T) {
@@ -71,6 +82,7 @@ func TestAChangeThatLosesToItsSnapshotRowIsADoubt(t *testing.T) {
 // feed is what a connector sends for two keys, with the table that its database ends with.
 type feed struct {
 	hasIDs, hasColumnTime bool
+	isOrdered             bool // the events arrive as they were sent
 
 	sent     [][]event // in the order of the connector; a delete is together with its null
 	arrivals []event
@@ -100,6 +112,9 @@ func drawFeed(random *rand.Rand) (f feed) {
 			events = []event{remove(step, id).at(time), null(id)}
 			delete(f.table, id)
 		}
+		if events[0].op == "c" && oneIn(3) { // it has waited for the delete of its key, and was logged before that
+			events[0].loggedEarlier = 15
+		}
 		if f.hasColumnTime {
 			events[0] = events[0].with(fmt.Sprintf(`"at":"2026-01-01T00:00:%02dZ"`, time))
 		}
@@ -116,8 +131,8 @@ func drawFeed(random *rand.Rand) (f feed) {
 	f.sent = slices.Insert(f.sent, random.IntN(f.readAt+1), rows) // the stream may lag behind the snapshot
 	if oneIn(2) {
 		restart := 1 + random.IntN(len(f.sent))
-		again := slices.DeleteFunc(slices.Clone(f.sent[random.IntN(restart):]), isOfSnapshot)
-		f.sent = slices.Concat(f.sent[:restart], again, slices.DeleteFunc(slices.Clone(f.sent[restart:]), func(g []event) bool { return !isOfSnapshot(g) }))
+		again := slices.DeleteFunc(slices.Clone(f.sent[random.IntN(restart):restart]), isOfSnapshot)
+		f.sent = slices.Concat(f.sent[:restart], again, f.sent[restart:])
 	}
 	for i := range f.sent {
 		f.sent[i] = slices.Clone(f.sent[i])
@@ -136,6 +151,7 @@ func drawFeed(random *rand.Rand) (f feed) {
 		arrivals = slices.Insert(arrivals, i+random.IntN(len(arrivals)-i+1), late)
 	}
 	f.arrivals = slices.Concat(arrivals...)
+	f.isOrdered = slices.Equal(f.arrivals, slices.Concat(f.sent...))
 	return f
 }
 
@@ -154,7 +170,7 @@ func (f *feed) isMisleading() bool {
 			switch {
 			case e.op == "r" && before.step > f.readAt && before.time() <= e.step: // the snapshot row arrives after a change that it lacks
 				return true
-			case before.op == "r" && e.step > f.readAt && e.sentAt < before.sentAt && e.time() < before.step: // or was sent after it
+			case e.time() == before.time() && e.step < before.step && mayHideOrder(e, before):
 				return true
 			case f.hasColumnTime && before.op == "d" && e.step < before.step && isFirstCopy: // a delete arrives before its row
 				return true
@@ -162,6 +178,11 @@ func (f *feed) isMisleading() bool {
 		}
 	}
 	return false
+}
+
+// mayHideOrder reports whether the LSNs of two changes with one commit time say nothing about their order.
+func mayHideOrder(older, newer event) bool {
+	return (newer.op == "d" && older.op != "d") || newer.lsn() < older.lsn()
 }
 
 // mayOverlap reports whether a change was sent after a snapshot row with a later time.
@@ -230,7 +251,7 @@ func TestTiesAndSnapshotsGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 				}
 			case got == strings.Join(want, ", "):
 				right++
-			case !f.isMisleading():
+			case f.isOrdered || !f.isMisleading():
 				t.Fatalf("%s\nthe rows are %q, and the database has %q", &f, got, want)
 			}
 

@@ -190,7 +190,7 @@ func (s *stream) hiders(i int) (older []sent) {
 		}
 		for _, o := range behind {
 			takesTime := o.op == "" || o.op == "d" && s.hasColumnTime
-			losesByID := s.hasIDs && o.op != "" && o.op != "r" && hidden.op != "r" && !s.goesBack
+			losesByID := s.hasIDs && o.op != "" && o.op != "r" && hidden.op != "r" && !s.goesBack && !(s.hasTies && hidden.op == "d")
 			if o.id == e.from && o.step < hidden.step && (takesTime || o.time >= hidden.time) && !losesByID {
 				older = append(older, o)
 			}

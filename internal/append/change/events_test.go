@@ -42,6 +42,8 @@ type event struct {
 
 	earlier int // how many milliseconds its time lies before that of its step
 	sentAt  int // the step at which the connector has sent it, or 0 if the event does not say
+
+	loggedEarlier int // by how much its LSN lies before that of its step
 }
 
 func insert(step, id int, doc string) event { return event{op: "c", step: step, id: id, doc: doc} }
@@ -69,10 +71,12 @@ func timeOf(step int) segments.Millis {
 	return segments.MillisOf(testtopic.Start) + segments.Millis(step)
 }
 
+func (e event) lsn() int { return 100 + 10*e.step - e.loggedEarlier }
+
 func (e event) row() string { return fmt.Sprintf(`{"id":%d,"doc":%q%s}`, e.id, e.doc, e.more) }
 
 func (e event) String() string {
-	key, after, lsn := fmt.Sprintf(`{"id":%d}`, e.id), e.row(), fmt.Sprint(e.step)
+	key, after, lsn := fmt.Sprintf(`{"id":%d}`, e.id), e.row(), fmt.Sprint(e.lsn())
 	switch e.op {
 	case "":
 		return fmt.Sprintf(`{"key":%s,"value":null}`, key)

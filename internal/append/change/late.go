@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -75,7 +76,7 @@ func setStoredTimes(k *key) {
 		if m.takesTime {
 			m.time = held.time
 		}
-		if losesTie(m.time, m.id, held.time, held.id) {
+		if losesTie(m.asRow(), held.asRow()) {
 			m.time = fold.JustBefore(m.time)
 		}
 		if !m.time.Before(held.time) {
@@ -83,6 +84,8 @@ func setStoredTimes(k *key) {
 		}
 	}
 }
+
+func (m *message) asRow() order.Row { return order.Row{Time: m.time, Change: m.id, Deletes: m.deletes} }
 
 // correctLate comes after rowBefore, and changes the sources that have come late.
 func (u *unsent) correctLate(ctx context.Context) error {

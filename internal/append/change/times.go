@@ -24,8 +24,8 @@ import (
 // eventTimes is what the records of a segment have shown.
 type eventTimes struct {
 	span                     order.Span
-	snapshot                 segments.Millis // for Append.SnapshotTime
-	hasUntimed, hasOtherUnit bool            // the doubt was raised
+	stream                   streamSpan // only under order=event_time
+	hasUntimed, hasOtherUnit bool       // the doubt was raised
 }
 
 // checkTimes takes a record that has just added rows.
@@ -38,12 +38,14 @@ func (d *draft) checkTimes(rec *appender.Record, at segments.Position) {
 	}
 	needsTime := d.rule.ByEvent() && rec.Timing != format.TimingUnchecked
 	for i := range rec.Messages {
-		switch m := &rec.Messages[i]; {
-		case m.Key == nil && rec.Truncates == nil:
-		case m.EventTime.Valid && d.rule.ByEvent():
-			d.noteChange(rec, m)
+		m := &rec.Messages[i]
+		if d.rule.ByEvent() && rec.IsChange && (m.Key != nil || rec.Truncates != nil) {
+			times.stream.add(rec, m)
+		}
+		switch {
 		case rec.Truncates != nil:
 			d.hasUntimedDelete = d.hasUntimedDelete || !m.EventTime.Valid
+		case m.Key == nil:
 		case m.EventTime.Valid:
 			times.span.Add(fold.Rank(m), rec.Timing == format.TimingOfColumn)
 		case rec.IsChange && m.Kind == segments.KindTombstone:

@@ -40,7 +40,7 @@ type part struct {
 	LatentGaps manifest.LatentGaps     `json:"latent_gaps,omitempty"`
 	Snapshots  []manifest.SnapshotStep `json:"snapshots,omitempty"`
 
-	SnapshotTime segments.Millis `json:"snapshot_time,omitzero"`
+	StreamTimes manifest.StreamTimes `json:"stream_times,omitzero"`
 
 	HasEventNanos      bool `json:"event_nanos,omitempty"`
 	HasColumnChecksums bool `json:"column_checksums,omitempty"`
@@ -71,7 +71,7 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e, isAppend := edit.(manifest.Append)
 	next := part{
 		Segments: e.Segments, Ledgers: e.Ledgers, Postgres: e.Postgres, Database: e.DatabaseCursor, Types: e.Types, Doubts: e.Doubts, LatentGaps: e.LatentGaps,
-		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, SnapshotTime: e.SnapshotTime,
+		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, StreamTimes: e.StreamTimes,
 		HasEventNanos: e.HasEventNanos, HasColumnChecksums: e.HasColumnChecksums,
 	}
 	p.Doubts = slices.DeleteFunc(p.Doubts, func(d manifest.Doubt) bool { return slices.Contains(e.Settles.Kinds, d.Kind) })
@@ -84,7 +84,8 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	// What is left must be empty, so that a new field of Append cannot get lost.
 	e.Segments, e.Ledgers, e.Postgres, e.Types, e.Doubts, e.LatentGaps = nil, nil, nil, declared.Type{}, nil, nil
 	e.Snapshots, e.HasEventNanos, e.HasColumnChecksums, e.Sources, e.Reading = nil, false, false, nil, manifest.Reading{}
-	e.After, e.ProducerCutoff, e.Settles, e.DatabaseCursor, e.SnapshotTime = segments.Position{}, 0, manifest.Settle{}, nil, 0
+	e.After, e.ProducerCutoff, e.Settles, e.DatabaseCursor = segments.Position{}, 0, manifest.Settle{}, nil
+	e.StreamTimes = manifest.StreamTimes{}
 	e.CopiedFrom = segments.Null[manifest.Version]{} // any erasure makes the plan void
 	if !slices.ContainsFunc(next.Segments, func(s manifest.Segment) bool { return s.Info.Counts.Inexact > 0 }) {
 		e.LostValues.AreHidden = false // there are none
@@ -128,7 +129,7 @@ func (p *part) add(next *part) {
 		p.LatentGaps = p.LatentGaps.With(reason, use)
 	}
 	p.Snapshots = append(p.Snapshots, next.Snapshots...)
-	p.SnapshotTime = max(p.SnapshotTime, next.SnapshotTime)
+	p.StreamTimes = p.StreamTimes.Join(next.StreamTimes)
 	p.HasEventNanos = p.HasEventNanos || next.HasEventNanos
 	p.HasColumnChecksums = p.HasColumnChecksums || next.HasColumnChecksums
 	p.HasTimedRows = p.HasTimedRows || next.HasTimedRows
@@ -175,7 +176,7 @@ func (p *part) edit(base *manifest.Manifest) manifest.Append {
 	e := manifest.Append{
 		After: base.Backfill.After, CommitsBackfill: base.Backfill.Plan,
 		Segments: p.Segments, Ledgers: p.Ledgers, Sources: p.Sources, Postgres: p.Postgres.Clone(), Reading: p.Reading, Types: p.Types,
-		Doubts: slices.Clone(p.Doubts), LatentGaps: p.LatentGaps, Snapshots: p.Snapshots, SnapshotTime: p.SnapshotTime,
+		Doubts: slices.Clone(p.Doubts), LatentGaps: p.LatentGaps, Snapshots: p.Snapshots, StreamTimes: p.StreamTimes,
 		HasEventNanos: p.HasEventNanos, HasColumnChecksums: p.HasColumnChecksums,
 	}
 	if len(p.Settled) > 0 {

@@ -2,6 +2,7 @@ package order
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
@@ -10,68 +11,43 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// AddChange is Span.Add for FindContested. A row also goes back if it has the time of an earlier row and a smaller LSN, which is 0 if unknown.
-func AddChange(s *Span, at segments.Instant, lsn int64, isChecked bool) {
-	if isChecked && at == s.newest && lsn < s.lsn {
-		s.goesBack = true
-	}
-	s.lsn = max(s.lsn, lsn)
-	s.Add(at, isChecked)
+// Contest is a search for the rows of a segment that contest the winner of their key, in a topic that orders by event time.
+type Contest struct {
+	Base *manifest.Manifest    // the version that the segment continues
+	Rows iter.Seq2[Row, error] // those that are checked are compared with the stored row of their key
+
+	// ComparesWithin also compares each row with the winner among the earlier rows of the segment. That holds all keys in memory.
+	ComparesWithin bool
+
+	// Contests must be false if row is newer than held.
+	Contests func(row, held Row) bool
 }
 
-// FindContested is for a topic that orders by event time. It returns the keys for which contests is true of a checked row and a
-// row before it: the stored one, or the winner among the earlier rows of the segment. contests must be false if the checked row is newer,
-// and if it has the same time and no smaller LSN. The keys are sorted, and belong to the caller.
-//
-// A backfill's checker sees only the rows of its own split.
-func FindContested(ctx context.Context, c *Checker, t *manifest.Topic, s Segment, contests func(row, held Row) bool) ([]string, error) {
-	if !s.hasRows {
-		return nil, nil
-	}
-	notOlder, newest, err := segmentsAfter(ctx, s.Base, fold.JustBefore(s.oldest))
-	if err != nil || (len(notOlder) == 0 && !s.goesBack) {
-		return nil, err
-	}
-
+// Keys returns the contested keys in order. A backfill's checker sees only the rows of its own split.
+func (s Contest) Keys(ctx context.Context, c *Checker, t *manifest.Topic) ([]string, error) {
 	contested := make(map[string]bool)
 	compare := func(row, held Row) (goesOn bool) {
-		if contests(row, held) {
+		if s.Contests(row, held) {
 			contested[string(row.Key)] = true
 		}
 		return true
 	}
-	type winner struct {
-		time   segments.Instant
-		change segments.ChangeID
+	candidates, err := s.scan(t.Hasher(), compare)
+	if err != nil {
+		return nil, err
 	}
-	winners := make(map[segments.Digest]winner)
-	var candidates []candidate
-	hasher := t.Hasher()
-	for row, err := range s.Rows {
+	if len(candidates) > 0 {
+		oldest := candidates[0].bound
+		for _, row := range candidates {
+			if row.bound.Before(oldest) {
+				oldest = row.bound
+			}
+		}
+		notOlder, newest, err := segmentsAfter(ctx, s.Base, oldest)
 		if err != nil {
 			return nil, err
 		}
-		if row.Time == fold.Untimed {
-			continue
-		}
-		mayMeetStored := !newest.Before(row.Time)
-		if !mayMeetStored && !s.goesBack {
-			break // the checked rows after it are newer still
-		}
-		digest := hasher.Digest(row.Key)
-		if row.IsChecked && mayMeetStored {
-			candidates = append(candidates, candidate{row, digest, fold.JustBefore(row.Time)})
-		}
-		held, isRepeated := winners[digest]
-		if row.IsChecked && isRepeated {
-			compare(row, Row{Time: held.time, Change: held.change})
-		}
-		if !isRepeated || !row.Time.Before(held.time) {
-			winners[digest] = winner{row.Time, row.Change}
-		}
-	}
-
-	if len(candidates) > 0 {
+		candidates = slices.DeleteFunc(candidates, func(row candidate) bool { return !row.bound.Before(newest) })
 		if candidates, err = c.narrow(ctx, t, notOlder, candidates); err != nil {
 			return nil, err
 		}
@@ -80,4 +56,37 @@ func FindContested(ctx context.Context, c *Checker, t *manifest.Topic, s Segment
 		return nil, err
 	}
 	return slices.Sorted(maps.Keys(contested)), nil
+}
+
+// scan compares the rows within the segment, and returns the checked ones.
+func (s Contest) scan(hasher segments.Hasher, compare func(row, held Row) bool) (candidates []candidate, _ error) {
+	type winner struct {
+		time    segments.Instant
+		change  segments.ChangeID
+		deletes bool
+	}
+	winners := make(map[segments.Digest]winner)
+	for row, err := range s.Rows {
+		if err != nil {
+			return nil, err
+		}
+		if row.Time == fold.Untimed || (!row.IsChecked && !s.ComparesWithin) {
+			continue
+		}
+		digest := hasher.Digest(row.Key)
+		if row.IsChecked {
+			candidates = append(candidates, candidate{row, digest, fold.JustBefore(row.Time)})
+		}
+		if !s.ComparesWithin {
+			continue
+		}
+		held, isRepeated := winners[digest]
+		if isRepeated {
+			compare(row, Row{Time: held.time, Change: held.change, Deletes: held.deletes})
+		}
+		if !isRepeated || !row.Time.Before(held.time) {
+			winners[digest] = winner{row.Time, row.Change, row.Deletes}
+		}
+	}
+	return candidates, nil
 }

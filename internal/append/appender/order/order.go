@@ -52,8 +52,7 @@ type Span struct {
 	newest   segments.Instant // of all rows
 	oldest   segments.Instant // of the checked rows, if hasRows
 	hasRows  bool
-	goesBack bool  // a checked row is older than a row before it
-	lsn      int64 // the greatest one of AddChange
+	goesBack bool // a checked row is older than a row before it
 }
 
 // NewSpan returns the Span of an empty segment.
@@ -79,12 +78,13 @@ type Row struct {
 	Position  segments.Position
 	Time      segments.Instant // or fold.Untimed
 	Change    segments.ChangeID
+	Deletes   bool
 	IsChecked bool
 }
 
 // RowOf returns a message as a Row that is not checked. It shares the memory of the key.
 func RowOf(m *segments.Message) Row {
-	return Row{Key: m.Key, Position: m.Position, Time: fold.Rank(m), Change: m.Change}
+	return Row{Key: m.Key, Position: m.Position, Time: fold.Rank(m), Change: m.Change, Deletes: m.Kind == segments.KindTombstone}
 }
 
 // Segment is a segment that is about to be committed.
