@@ -258,7 +258,7 @@ func (c *completion) isAborted(row *appender.Row) bool { return c.aborted.Hides(
 
 // isHiddenFromFold reports whether held passes over a row. It follows an aborted one if the stored events depend on that; see held.
 func (c *completion) isHiddenFromFold(row *appender.Row) bool {
-	return c.isAborted(row) && !c.held.timesDeletes && !c.held.removesFields
+	return c.isAborted(row) && row.Kind != segments.KindCommit && !c.held.timesDeletes && !c.held.removesFields
 }
 
 // write is the second pass.

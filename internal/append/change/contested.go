@@ -100,14 +100,14 @@ func (c *contest) follow(row *appender.Row) {
 	}
 }
 
-// judge compares a row with what its key holds. It may change the event time of the row.
-func (c *contest) judge(row *appender.Row, held *holding) {
+// judge compares a row with what its key holds. It may change the event time of the row, unless the held one may still be aborted.
+func (c *contest) judge(row *appender.Row, held *holding, mayBeAborted bool) {
 	if !row.EventTime.Valid || !originOf(row).isFromLog(&row.Message) {
 		return
 	}
 	next := order.RowOf(&row.Message)
 	winner := order.Row{Time: held.Event, Change: held.contender.id, Deletes: held.Deletes}
-	if losesTie(next, winner) {
+	if losesTie(next, winner) && !mayBeAborted {
 		fold.SetRank(&row.Message, fold.JustBefore(next.Time))
 		return
 	}

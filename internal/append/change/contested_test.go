@@ -1,12 +1,17 @@
 package change_test
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -57,6 +62,16 @@ func TestAnLSNWithoutACommitTimeBreaksNoTie(t *testing.T) {
 	to.wantRows("1=B")
 }
 
+func TestTheDoubtAboutAResentChangeWithoutAnIDDoesNotDependOnTheCut(t *testing.T) {
+	events := withoutLSNs(snapshot(10, 2, "S").sent(20), insert(5, 1, "A").sent(21), update(6, 1, "B").sent(22), insert(5, 1, "A").sent(23))
+	for cut := range events {
+		to := newTopic(t, byEventTime...)
+		to.send(events[:cut]...)
+		to.send(events[cut:]...)
+		to.wantDoubt(manifest.DoubtSnapshotOverlap, true)
+	}
+}
+
 func TestAChangeThatLosesToItsSnapshotRowIsADoubt(t *testing.T) {
 	row := snapshot(10, 1, "A").sent(20)
 	for name, c := range map[string]struct {
@@ -82,6 +97,7 @@ func TestAChangeThatLosesToItsSnapshotRowIsADoubt(t *testing.T) {
 // feed is what a connector sends for two keys, with the table that its database ends with.
 type feed struct {
 	hasIDs, hasColumnTime bool
+	hasTransactions       bool // each event is in a transaction of its own, in message lines
 	isOrdered             bool // the events arrive as they were sent
 
 	sent     [][]event // in the order of the connector; a delete is together with its null
@@ -92,7 +108,7 @@ type feed struct {
 
 func drawFeed(random *rand.Rand) (f feed) {
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
-	f = feed{hasIDs: !oneIn(4), hasColumnTime: oneIn(3), table: make(map[int]string)}
+	f = feed{hasIDs: !oneIn(3), hasColumnTime: oneIn(3), hasTransactions: oneIn(4), table: make(map[int]string)}
 	last := 3 + random.IntN(8)
 	if !f.hasColumnTime && oneIn(2) {
 		f.readAt = 1 + random.IntN(last)
@@ -120,7 +136,7 @@ func drawFeed(random *rand.Rand) (f feed) {
 		}
 		f.sent = append(f.sent, events)
 		if step == f.readAt {
-			datedAt := step + random.IntN(4)
+			datedAt := step + random.IntN(10)
 			for id := 1; id <= 2; id++ {
 				if doc, exists := f.table[id]; exists {
 					rows = append(rows, snapshot(datedAt, id, doc))
@@ -167,10 +183,11 @@ func (f *feed) isMisleading() bool {
 				continue
 			}
 			isFirstCopy := !slices.ContainsFunc(f.arrivals[:j], func(o event) bool { return o.id == e.id && o.step == e.step })
+			ties := e.time() == before.time() || (f.hasColumnTime && e.op == "d")
 			switch {
 			case e.op == "r" && before.step > f.readAt && before.time() <= e.step: // the snapshot row arrives after a change that it lacks
 				return true
-			case e.time() == before.time() && e.step < before.step && mayHideOrder(e, before):
+			case ties && e.step < before.step && mayHideOrder(e, before):
 				return true
 			case f.hasColumnTime && before.op == "d" && e.step < before.step && isFirstCopy: // a delete arrives before its row
 				return true
@@ -180,9 +197,9 @@ func (f *feed) isMisleading() bool {
 	return false
 }
 
-// mayHideOrder reports whether the LSNs of two changes with one commit time say nothing about their order.
+// mayHideOrder reports whether the LSNs of two changes that tie say nothing about their order.
 func mayHideOrder(older, newer event) bool {
-	return (newer.op == "d" && older.op != "d") || newer.lsn() < older.lsn()
+	return (newer.op == "d" && older.op != "d" && older.time() == newer.time()) || newer.lsn() < older.lsn()
 }
 
 // mayOverlap reports whether a change was sent after a snapshot row with a later time.
@@ -205,7 +222,11 @@ func (f *feed) store(t *testing.T, random *rand.Rand, oneIn int) *topic {
 		if i < len(f.arrivals)-1 && (oneIn == 0 || random.IntN(oneIn) > 0) {
 			continue
 		}
-		to.send(f.arrivals[start : i+1]...)
+		if f.hasTransactions {
+			to.sendInTransactions(start, f.arrivals[start:i+1])
+		} else {
+			to.send(f.arrivals[start : i+1]...)
+		}
 		start = i + 1
 		if random.IntN(4) == 0 {
 			to.compact()
@@ -214,9 +235,30 @@ func (f *feed) store(t *testing.T, random *rand.Rand, oneIn int) *topic {
 	return to
 }
 
+// sendInTransactions imports events as message lines, each with its commit. The topic already has a number of such events.
+func (t *topic) sendInTransactions(number int, events []event) {
+	t.Helper()
+	var lines strings.Builder
+	for i, e := range events {
+		var record struct{ Key, Value json.RawMessage }
+		t.Must(json.Unmarshal([]byte(e.String()), &record))
+		value := strconv.Quote(string(record.Value))
+		if e.op == "" {
+			value = "null"
+		}
+		txn := fmt.Sprintf(`"txn":"0,%d"`, number+i+1)
+		fmt.Fprintf(&lines, `{"key":%q,"value":%s,%s}`+"\n", record.Key, value, txn)
+		fmt.Fprintf(&lines, `{"marker":"commit",%s}`+"\n", txn)
+	}
+	settings := t.settings
+	settings.Format.Name, settings.Format.Value = format.NDJSON, format.Debezium
+	_, err := ingest.Run(context.Background(), t.Topic.Topic, strings.NewReader(lines.String()), settings)
+	t.Must(err)
+}
+
 func (f *feed) String() string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "ids %t, column %t, read at %d:", f.hasIDs, f.hasColumnTime, f.readAt)
+	fmt.Fprintf(&text, "ids %t, column %t, transactions %t, read at %d:", f.hasIDs, f.hasColumnTime, f.hasTransactions, f.readAt)
 	for _, e := range f.arrivals {
 		fmt.Fprintf(&text, "\n  %1s step %d time %d sent %d key %d %s", e.op, e.step, e.time(), e.sentAt, e.id, e.doc)
 	}
@@ -262,7 +304,7 @@ func TestTiesAndSnapshotsGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 				}
 				return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtSnapshotOverlap))
 			}
-			for _, oneIn := range []int{1, 3} {
+			for _, oneIn := range []int{1, 3, 8} {
 				if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
 					t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &f, oneIn, got, want)
 				}

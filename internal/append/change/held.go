@@ -205,8 +205,8 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	if h.untimed[m.Position] || repeatsOpenDelete {
 		fold.SetRank(m, was.Event)
 	}
-	if h.rule.ByEvent() && !mayBeTakenBack {
-		h.contest.judge(row, was)
+	if h.rule.ByEvent() {
+		h.contest.judge(row, was, mayBeTakenBack)
 	}
 	effect, value := h.rule.Next(was.Row, fold.RowOf(m)), m.Value
 	if effect == fold.Keep {

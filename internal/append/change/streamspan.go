@@ -101,7 +101,8 @@ func isThrough(time segments.Null[segments.Millis], stored segments.Millis) bool
 func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) ([]string, error) {
 	span, stored := &d.times.stream, rows.Base.StreamTimes
 	edit.StreamTimes = span.times
-	if !span.isDisordered && !isThrough(span.firstCommit, stored.Commit) && !isThrough(span.firstChange, stored.Snapshot) {
+	comparesWithin := span.isDisordered || isThrough(span.firstChange, stored.Snapshot)
+	if !comparesWithin && !isThrough(span.firstCommit, stored.Commit) {
 		return nil, nil
 	}
 
@@ -112,12 +113,12 @@ func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted t
 	}
 	snapshotTime := max(stored.Snapshot, span.times.Snapshot)
 	search := order.Contest{
-		Base: rows.Base, Rows: orderedRows(ctx, rows, aborted, mayContestStored), ComparesWithin: span.isDisordered,
+		Base: rows.Base, Rows: orderedRows(ctx, rows, aborted, mayContestStored), ComparesWithin: comparesWithin,
 		Contests: func(row, held order.Row) bool {
 			return losesTie(row, held) || mayLoseToSnapshot(row, held, snapshotTime)
 		},
 	}
-	if !span.isDisordered && !isThrough(span.firstChange, stored.Snapshot) {
+	if !comparesWithin {
 		search.Rows = throughCommit(search.Rows, stored.Commit)
 	}
 	keys, err := search.Keys(ctx, d.order, d.run.Topic())

@@ -64,7 +64,10 @@ func (d *shardedTask) load(shard string) {
 // step takes one of some actions on a shard, and then runs a cycle.
 func (d *shardedTask) step(actions ...string) {
 	shard := d.shards[d.IntN(len(d.shards))]
-	action := actions[d.IntN(len(actions))]
+	d.act(actions[d.IntN(len(actions))], shard)
+}
+
+func (d *shardedTask) act(action, shard string) {
 	d.story = append(d.story, action+" "+shard)
 	d.clock = d.clock.Add(3 * time.Hour)
 	switch action {
@@ -166,36 +169,56 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 	}
 }
 
-func TestAResyncLacksNoFileOnceAllForgottenOnesAreBack(t *testing.T) {
+// The oracle is the folder: a resync may take it for complete only if no file is missing or changed.
+func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
 	t.Parallel()
-	for _, withheld := range []string{"none", "one file", "one row"} {
+	accepted := 0
+	for seed := range uint64(tier.Rounds(t, 6, 20, 200)) {
 		inDMS(t, func(f *folder) {
 			f.env.Topics.NodeBytes = 2 << 10
-			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(0, 0)), listed: make(map[string]string), removed: make(map[string]string), shards: []string{"eu"}}
-			d.load("eu")
-			for range 2 { // two sweeps forget files
-				for range 40 {
-					d.change("eu")
+			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(seed, 0)), listed: make(map[string]string), removed: make(map[string]string)}
+			d.shards = [][]string{{"eu"}, {"eu", "us"}, {"shard1", "shard2"}}[seed%3] // the order of numbered folders depends on their files
+			for _, shard := range d.shards {
+				d.load(shard)
+			}
+			sweeps := 1 + d.IntN(2)
+			for range sweeps {
+				for _, i := range d.Perm(len(d.shards)) {
+					for range 40 {
+						d.change(d.shards[i])
+					}
 				}
 				d.observe()
-				d.step("remove changes")
+				for _, shard := range d.shards {
+					d.act("remove changes", shard)
+				}
 				d.step("wait")
 			}
-			if f.gaps(f.from, f.options...).Lost == "" {
-				t.Fatal("no file is missed")
-			}
 
-			name := slices.Sorted(maps.Keys(d.removed))[5]
-			switch withheld {
-			case "one file":
+			names := slices.Sorted(maps.Keys(d.removed))
+			name, fault := names[d.IntN(len(names))], []string{"none", "missing", "changed"}[seed/3%3]
+			switch fault {
+			case "missing":
 				delete(d.removed, name)
-			case "one row":
+			case "changed":
 				f.ok(os.WriteFile(d.aside(name), []byte("U,1,other\n"), 0o600))
 			}
-			d.step("restore")
-			if lost := f.gaps(f.from, f.options...).Lost; (lost == "") != (withheld == "none") || (lost != "" && !strings.Contains(lost, "is back")) {
-				t.Errorf("with %s withheld, the source lacks %q", withheld, lost)
+			for _, shard := range d.shards {
+				d.act("restore", shard)
+			}
+			isComplete := f.gaps(f.from, f.options...).Lost == ""
+			// The new changes of shard1 come before the forgotten ones of shard2, so they spoil the sum.
+			isInOrder := len(d.shards) == 1 || (sweeps == 1 && d.shards[0] == "eu")
+			mustBeComplete := fault == "none" && isInOrder
+			if (isComplete && fault != "none") || (mustBeComplete && !isComplete) {
+				t.Errorf("seed %d, %q: the fault is %s in %s, and the source counts as complete: %t", seed, d.story, fault, name, isComplete)
+			}
+			if isComplete {
+				accepted++
 			}
 		})
+	}
+	if accepted == 0 {
+		t.Error("no source has counted as complete")
 	}
 }

@@ -114,32 +114,36 @@ func (p *progress) noteForgotten(full *fullInventory, forget []string) {
 	for _, name := range forget {
 		isForgotten[name] = true
 	}
-	var forgotten []*File
+	isNew := make(map[*delivery]bool) // among the forgotten files
 	for _, d := range full.deliveries {
 		if d.matters() && !slices.ContainsFunc(d.paths, func(k *knownPath) bool { return !isForgotten[k.state.Name] }) {
-			forgotten = append(forgotten, d.first)
+			isNew[d] = true
 		}
 	}
-	if len(forgotten) == 0 {
+	if len(isNew) == 0 {
 		return
 	}
 	s := &p.summary
 	if !s.lacksFiles(full, p.folder) {
-		s.Forgotten = ordered(forgotten)[len(forgotten)-1].ID
-		s.ForgottenSum = full.sumThrough(p.folder.standIn(s.Forgotten))
-		return
+		s.Forgotten, s.ForgottenSum = "", 0
 	}
 
-	// The sum can only be continued by files behind those that it has.
-	before := p.folder.standIn(s.Forgotten)
-	forgotten = ordered(append(forgotten, before))
-	last := forgotten[len(forgotten)-1]
-	if s.ForgottenSum != 0 && forgotten[0] == before {
-		s.ForgottenSum += full.sumThrough(last) - full.sumThrough(before)
-	} else {
+	// The order of some files can differ from that of all, so one order decides which are added to the sum.
+	all, summed := full.inOrder(p.folder, s.Forgotten)
+	end, isContinued := summed, s.Forgotten == "" || s.ForgottenSum != 0
+	for i, d := range all {
+		if isNew[d] {
+			end = max(end, i+1)
+			isContinued = isContinued && i >= summed // the sum may lack an earlier file that came late
+		}
+	}
+	if end > summed {
+		s.Forgotten = all[end-1].first.ID
+	}
+	s.ForgottenSum += sumOf(all[summed:end])
+	if !isContinued {
 		s.ForgottenSum = 0
 	}
-	s.Forgotten = last.ID
 }
 
 // lacksFiles reports whether a sweep has forgotten files that the topic may not have read again.
@@ -147,29 +151,47 @@ func (s *summary) lacksFiles(full *fullInventory, folder inputFolder) bool {
 	if s.Forgotten == "" {
 		return false
 	}
-	return s.ForgottenSum == 0 || s.ForgottenSum != full.sumThrough(folder.standIn(s.Forgotten))
+	all, through := full.inOrder(folder, s.Forgotten)
+	return s.ForgottenSum == 0 || s.ForgottenSum != sumOf(all[:through])
 }
 
-// sumThrough adds the checksums of the known files with rows, in order, up to and including the place of last. A checksum covers the
-// name and the size of a file, and the last line that was read.
-func (full *fullInventory) sumThrough(last *File) (sum uint64) {
+// inOrder returns the known files with rows in order, and how many of them are not behind the place of an ID. That may be empty.
+func (full *fullInventory) inOrder(folder inputFolder, id string) (all []*delivery, through int) {
 	var names []*File
-	checksums := make(map[*File]uint64)
+	byName := make(map[*File]*delivery)
+	var mark *File
+	if id != "" {
+		mark = folder.standIn(id)
+	}
 	for _, d := range full.deliveries {
 		if !d.matters() {
 			continue
 		}
-		k := d.furthest()
-		checksum := xxhash.Sum64String(fmt.Sprint(d.first.ID, k.state.Lines, k.cursor.Lines, k.cursor.Last))
-		if d.first.ID == last.ID {
-			sum += checksum
-		} else {
-			names, checksums[d.first] = append(names, d.first), checksum
+		name := d.first
+		if mark != nil && name.ID == mark.ID {
+			name = mark
+		}
+		names, byName[name] = append(names, name), d
+	}
+	if mark != nil && byName[mark] == nil {
+		names = append(names, mark)
+	}
+	for _, name := range ordered(names) {
+		if d := byName[name]; d != nil {
+			all = append(all, d)
+		}
+		if name == mark {
+			through = len(all)
 		}
 	}
-	names = ordered(append(names, last))
-	for _, name := range names[:slices.Index(names, last)] {
-		sum += checksums[name]
+	return all, through
+}
+
+// sumOf adds the checksums of some files. A checksum covers the name and the size of a file, and the last line that was read.
+func sumOf(files []*delivery) (sum uint64) {
+	for _, d := range files {
+		k := d.furthest()
+		sum += xxhash.Sum64String(fmt.Sprint(d.first.ID, k.state.Lines, k.cursor.Lines, k.cursor.Last))
 	}
 	return sum
 }
