@@ -29,6 +29,8 @@ import (
 // A stored message does not say whether it is a snapshot row. It counts as one if it has no id and is not after StreamTimes.Snapshot.
 // So a change without an id that is resent from before a snapshot can raise the doubt, too.
 //
+// A change is compared only with the winner so far. If that is aborted later, only times decide between the change and the row before it.
+//
 // streamspan.go finds the keys to which this may happen, usually without reading anything. held then follows those keys exactly.
 
 // origin is what the two rules need to know about the record of a message.

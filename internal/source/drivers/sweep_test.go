@@ -222,3 +222,38 @@ func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
 		t.Error("no source has counted as complete")
 	}
 }
+
+func TestForgottenFilesThatOnlyTheirTimesOrderStayMissed(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.env.Topics.NodeBytes = 2 << 10
+		random := rand.New(rand.NewPCG(1, 0))
+		write := func(day string) string {
+			name := fmt.Sprintf("dt=%s/part-00000-%08x-aaaa-4bbb-8ccc-%012x-c000.csv", day, random.Uint32(), random.Uint32())
+			f.put(name, "id,v|1,a|")
+			return name
+		}
+		cycle := func() {
+			_, err := f.try(f.from, f.options...)
+			f.ok(err)
+		}
+		var names []string
+		for range 60 {
+			names = append(names, write("2026-01-01"))
+		}
+		cycle()
+		f.remove(names...)
+		for range 2 {
+			f.now, f.clock = f.now.Add(31*24*time.Hour), f.clock.Add(31*24*time.Hour)
+			write("2026-03-01")
+			cycle()
+		}
+		for _, name := range slices.Backward(names) {
+			f.put(name, "id,v|1,a|")
+		}
+		cycle()
+		if f.gaps(f.from, f.options...).Lost == "" {
+			t.Error("the source counts as complete")
+		}
+	})
+}

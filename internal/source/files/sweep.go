@@ -141,7 +141,8 @@ func (p *progress) noteForgotten(full *fullInventory, forget []string) {
 		s.Forgotten = all[end-1].first.ID
 	}
 	s.ForgottenSum += sumOf(all[summed:end])
-	if !isContinued {
+	isOrderedByTime := func(d *delivery) bool { return randomGroupOf(d.first) != "" } // and may come back with another one
+	if !isContinued || slices.ContainsFunc(all[summed:end], isOrderedByTime) {
 		s.ForgottenSum = 0
 	}
 }
