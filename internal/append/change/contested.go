@@ -33,29 +33,31 @@ import (
 //
 // streamspan.go finds the keys to which this may happen, usually without reading anything. held then follows those keys exactly.
 
-// origin is what the two rules need to know about the record of a message.
-type origin struct {
+// provenance is what the two rules need to know about the record of a message.
+type provenance struct {
 	isChange bool
 	event    format.EventKind
 	timing   format.Timing
 }
 
-func originOf(row *appender.Row) origin { return origin{row.IsChange, row.Event, row.Timing} }
+func provenanceOf(row *appender.Row) provenance {
+	return provenance{row.IsChange, row.Event, row.Timing}
+}
 
 // isFromLog reports whether a connector has read a message from the log of its database. Of a TRUNCATE, only its id tells that.
-func (o origin) isFromLog(m *segments.Message) bool {
+func (p provenance) isFromLog(m *segments.Message) bool {
 	hasID := m.Change != segments.ChangeID{}
-	return o.isChange && o.timing != format.TimingUnchecked && (hasID || o.event == format.StreamedEvent)
+	return p.isChange && p.timing != format.TimingUnchecked && (hasID || p.event == format.StreamedEvent)
 }
 
 // isDatedBySnapshot reports whether a message is a snapshot row with the time that its connector has given it.
-func (o origin) isDatedBySnapshot(m *segments.Message) bool {
-	return isSnapshotRow(o.isChange, o.event) && o.timing == format.TimingOfRecord && m.EventTime.Valid && !o.isFromLog(m)
+func (p provenance) isDatedBySnapshot(m *segments.Message) bool {
+	return isSnapshotRow(p.isChange, p.event) && p.timing == format.TimingOfRecord && m.EventTime.Valid && !p.isFromLog(m)
 }
 
 // losesTie reports whether a change has the event time of the one that its key holds, while their ids prove that it is older.
 //
-// The LSN alone proves nothing: it can go back after a move to another server. Postgres also logs an insert before that waits for the
+// The LSN alone proves nothing: it can go back after a move to another server. Postgres also logs an insert before it waits for the
 // transaction which deletes its key, so the insert can have the smaller LSN. Only the commit time puts a row before a delete.
 func losesTie(row, held order.Row) bool {
 	id, other := row.Change, held.Change
@@ -97,14 +99,14 @@ func (c *contest) contenderOf(id segments.ChangeID, published segments.Millis, v
 
 // follow takes each row of the segment that has a key, before judge does.
 func (c *contest) follow(row *appender.Row) {
-	if row.Kind == segments.KindMessage && originOf(row).isDatedBySnapshot(&row.Message) {
+	if row.Kind == segments.KindMessage && provenanceOf(row).isDatedBySnapshot(&row.Message) {
 		c.snapshotTime = max(c.snapshotTime, row.EventTime.V)
 	}
 }
 
 // judge compares a row with what its key holds. It may change the event time of the row, unless the held one may still be aborted.
 func (c *contest) judge(row *appender.Row, held *holding, mayBeAborted bool) {
-	if !row.EventTime.Valid || !originOf(row).isFromLog(&row.Message) {
+	if !row.EventTime.Valid || !provenanceOf(row).isFromLog(&row.Message) {
 		return
 	}
 	next := order.RowOf(&row.Message)

@@ -50,7 +50,7 @@ func earlierOf(known segments.Null[segments.Millis], time segments.Millis) segme
 
 // add takes the next message with a key, or a TRUNCATE.
 func (s *streamSpan) add(rec *appender.Record, m *segments.Message) {
-	from := origin{rec.IsChange, rec.Event, rec.Timing}
+	from := provenance{rec.IsChange, rec.Event, rec.Timing}
 	if rec.Truncates == nil && from.isDatedBySnapshot(m) {
 		s.times.Snapshot = max(s.times.Snapshot, m.EventTime.V)
 	}
@@ -109,7 +109,7 @@ func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted t
 	mayContestStored := func(row *appender.Row) bool {
 		mayTie := row.Change.Time != 0 && row.Change.Time <= stored.Commit
 		mayOverlap := row.Timing == format.TimingOfRecord && isThrough(row.EventTime, stored.Snapshot)
-		return (mayTie || mayOverlap) && originOf(row).isFromLog(&row.Message)
+		return (mayTie || mayOverlap) && provenanceOf(row).isFromLog(&row.Message)
 	}
 	snapshotTime := max(stored.Snapshot, span.times.Snapshot)
 	search := order.Contest{

@@ -127,7 +127,9 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 		}
 	}
 	gaps.Lost, gaps.HasHoles = g.lostFiles()
-	if last := g.summary.Forgotten; gaps.Lost == last && slices.ContainsFunc(g.listing, func(f *File) bool { return f.resolved == last }) {
+	last := g.summary.Forgotten
+	missesLastForgotten := last != "" && gaps.Lost == last
+	if missesLastForgotten && slices.ContainsFunc(g.listing, func(f *File) bool { return f.resolved == last }) {
 		gaps.Lost = "files that are known to be complete (" + last + " is back, but the topic has forgotten the files up to it, and cannot confirm them all)"
 	}
 	if !gaps.HasHoles && g.folder.givesOrder() && !topic.EventTimeOrder {
