@@ -31,7 +31,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
@@ -143,8 +142,7 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 		return false, err
 	}
 	needs := d.needsOfFold(rows.Base)
-	needs.hasContestedKeys = len(contested) > 0
-	if !d.hasOmissions && needs.isNone() {
+	if !d.hasOmissions && needs.isNone() && len(contested) == 0 {
 		return false, nil
 	}
 	hasWholeRows := needs == onlyRemovingFields && d.replacesWholeRows(ctx, rows)
@@ -159,7 +157,7 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
 	c.held.hasWholeRows = hasWholeRows
-	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.StreamTimes.Snapshot, seed: maphash.MakeSeed()}
+	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.StreamTimes.Snapshot}
 	for _, key := range contested {
 		c.held.want([]byte(key))
 	}

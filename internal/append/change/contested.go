@@ -2,7 +2,8 @@ package change
 
 import (
 	"fmt"
-	"hash/maphash"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
@@ -78,7 +79,6 @@ func mayLoseToSnapshot(row, held order.Row, snapshotTime segments.Millis) bool {
 type contest struct {
 	runTime      segments.Millis // the publish time of a message whose input has none
 	snapshotTime segments.Millis // of the topic and the rows so far
-	seed         maphash.Seed
 
 	overlapAt segments.Null[segments.Position] // of the first change that has lost to a snapshot row
 }
@@ -90,11 +90,11 @@ type contender struct {
 	valueHash uint64 // only without an id
 }
 
-func (c *contest) contenderOf(id segments.ChangeID, published segments.Millis, value []byte) contender {
+func contenderOf(id segments.ChangeID, published segments.Millis, value []byte) contender {
 	if id != (segments.ChangeID{}) {
 		return contender{id: id, published: published}
 	}
-	return contender{published: published, valueHash: maphash.Bytes(c.seed, value)}
+	return contender{published: published, valueHash: xxhash.Sum64(value)}
 }
 
 // follow takes each row of the segment that has a key, before judge does.
@@ -120,7 +120,7 @@ func (c *contest) judge(row *appender.Row, held *holding, mayBeAborted bool) {
 	if row.Timing != format.TimingOfRecord || !losesToSnapshot || !wasSentLater || c.overlapAt.Valid {
 		return
 	}
-	if maphash.Bytes(c.seed, row.Value) != held.valueHash {
+	if xxhash.Sum64(row.Value) != held.valueHash {
 		c.overlapAt = segments.Some(row.Position)
 	}
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -267,50 +266,42 @@ func (f *feed) String() string {
 
 // The oracle is the database. Once all events have arrived, the table equals it, or has a doubt that a snapshot has caused.
 func TestTiesAndSnapshotsGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
-	seeds := *seedCount
-	if seeds == 0 {
-		seeds = tier.Rounds(t, 100, 600, 6000)
-	}
 	right, suspect := 0, 0
-	for i := range seeds {
-		seed := *firstSeed + uint64(i)
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			f := drawFeed(random)
-			var want []string
-			for id := 1; id <= 2; id++ {
-				if doc, exists := f.table[id]; exists {
-					want = append(want, fmt.Sprintf("%d=%s", id, doc))
-				}
+	seeds := eachSeed(t, 100, func(t *testing.T, random *rand.Rand) {
+		f := drawFeed(random)
+		var want []string
+		for id := 1; id <= 2; id++ {
+			if doc, exists := f.table[id]; exists {
+				want = append(want, fmt.Sprintf("%d=%s", id, doc))
 			}
+		}
 
-			whole := f.store(t, random, 0)
-			switch got := whole.describe(whole.rows()); {
-			case len(whole.Head().Doubts) > 0:
-				suspect++
-				if !f.mayOverlap() {
-					t.Fatalf("%s\nthe doubts are %v", &f, whole.Head().Doubts)
-				}
-			case got == strings.Join(want, ", "):
-				right++
-			case f.isOrdered || !f.isMisleading():
-				t.Fatalf("%s\nthe rows are %q, and the database has %q", &f, got, want)
+		whole := f.store(t, random, 0)
+		switch got := whole.describe(whole.rows()); {
+		case len(whole.Head().Doubts) > 0:
+			suspect++
+			if !f.mayOverlap() {
+				t.Fatalf("%s\nthe doubts are %v", &f, whole.Head().Doubts)
 			}
+		case got == strings.Join(want, ", "):
+			right++
+		case f.isOrdered || !f.isMisleading():
+			t.Fatalf("%s\nthe rows are %q, and the database has %q", &f, got, want)
+		}
 
-			outcome := func(to *topic) string {
-				var text strings.Builder
-				for _, m := range to.Originals() {
-					fmt.Fprint(&text, m.EventTime, " ")
-				}
-				return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtSnapshotOverlap))
+		outcome := func(to *topic) string {
+			var text strings.Builder
+			for _, m := range to.Originals() {
+				fmt.Fprint(&text, m.EventTime, " ")
 			}
-			for _, oneIn := range []int{1, 3, 8} {
-				if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
-					t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &f, oneIn, got, want)
-				}
+			return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtSnapshotOverlap))
+		}
+		for _, oneIn := range []int{1, 3, 8} {
+			if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
+				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &f, oneIn, got, want)
 			}
-		})
-	}
+		}
+	})
 	t.Logf("of %d tables, %d were right and %d suspect", seeds, right, suspect)
 	if seeds >= 100 && (right < seeds/2 || suspect == 0) {
 		t.Errorf("only %d tables were right, and %d suspect", right, suspect)

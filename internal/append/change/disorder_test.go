@@ -18,6 +18,20 @@ var (
 	seedCount = flag.Int("seeds", 0, "how many of those streams are tried; 0 leaves that to the tier")
 )
 
+// eachSeed runs a subtest for each seed of the flags or the tier, and returns their number. firstTier is that of the first tier.
+func eachSeed(t *testing.T, firstTier int, test func(*testing.T, *rand.Rand)) (seeds int) {
+	t.Helper()
+	seeds = *seedCount
+	if seeds == 0 {
+		seeds = tier.Rounds(t, firstTier, 600, 6000)
+	}
+	for i := range seeds {
+		seed := *firstSeed + uint64(i)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+	return seeds
+}
+
 // sent is an event of a stream, with what the database knows about it.
 type sent struct {
 	event
@@ -230,35 +244,27 @@ func (s *stream) String() string {
 // The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark.
 // The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
-	seeds := *seedCount
-	if seeds == 0 {
-		seeds = tier.Rounds(t, 60, 600, 6000)
-	}
 	proved, compared := 0, 0
-	for i := range seeds {
-		seed := *firstSeed + uint64(i)
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			s := drawStream(random)
-			whole := s.store(t, func() (bool, bool) { return false, false })
-			proved += s.wantRightOrMarked(t, whole)
+	seeds := eachSeed(t, 60, func(t *testing.T, random *rand.Rand) {
+		s := drawStream(random)
+		whole := s.store(t, func() (bool, bool) { return false, false })
+		proved += s.wantRightOrMarked(t, whole)
 
-			if s.hidesChange() && !(s.isOrdered && s.hasIDs) {
-				return
+		if s.hidesChange() && !(s.isOrdered && s.hasIDs) {
+			return
+		}
+		compared++
+		outcome := func(to *topic) string {
+			return fmt.Sprint(to.describe(to.Originals()), "; rows ", to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtLostValue))
+		}
+		want := outcome(whole)
+		for _, oneIn := range []int{1, 2, 4} {
+			cut := s.store(t, func() (bool, bool) { return random.IntN(oneIn) == 0, random.IntN(4) == 0 })
+			if got := outcome(cut); got != want {
+				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &s, oneIn, got, want)
 			}
-			compared++
-			outcome := func(to *topic) string {
-				return fmt.Sprint(to.describe(to.Originals()), "; rows ", to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtLostValue))
-			}
-			want := outcome(whole)
-			for _, oneIn := range []int{1, 2, 4} {
-				cut := s.store(t, func() (bool, bool) { return random.IntN(oneIn) == 0, random.IntN(4) == 0 })
-				if got := outcome(cut); got != want {
-					t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &s, oneIn, got, want)
-				}
-			}
-		})
-	}
+		}
+	})
 	t.Logf("%d inherited docs were right, and %d streams were compared with their cuts", proved, compared)
 	if seeds >= 60 && min(proved, compared) < seeds/2 {
 		t.Errorf("only %d inherited docs were compared with the database, and %d streams with their cuts", proved, compared)

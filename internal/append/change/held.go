@@ -26,9 +26,6 @@ type needs struct {
 
 	// A snapshot repairs nothing if its rows lose against the stored ones.
 	checksSnapshot bool
-
-	// Under order=event_time, a change may tie with a newer one, or lose to a snapshot row; see contested.go.
-	hasContestedKeys bool
 }
 
 var onlyRemovingFields = needs{removesFields: true}
@@ -176,7 +173,7 @@ func (h *held) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			was.contender = h.contest.contenderOf(m.id, k.winnerPublished, value)
+			was.contender = contenderOf(m.id, k.winnerPublished, value)
 		}
 	}
 	return nil
@@ -228,7 +225,7 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	}
 	*was = holding{Row: fold.RowOf(m), txn: m.Txn, hasNewMark: m.Exactness != segments.Exact}
 	if h.rule.ByEvent() {
-		was.contender = h.contest.contenderOf(m.Change, m.PublishTime, m.Value)
+		was.contender = contenderOf(m.Change, m.PublishTime, m.Value)
 	}
 	if h.rule.Merges() && !was.Deletes {
 		was.message = &message{exactness: m.Exactness, readers: 1}
