@@ -6,14 +6,19 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/open"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
@@ -79,6 +84,41 @@ func TestEraseReachesTablesElsewhere(t *testing.T) {
 	}
 	wantExit(t, program.Done, "", "tag t later")
 	wantExit(t, program.Done, "", "verify t")
+}
+
+func TestEraseWarnsOnceOfEachBucketWithATableThatKeepsDeletedObjects(t *testing.T) {
+	shopStore(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		switch {
+		case !r.URL.Query().Has("versioning"):
+			fmt.Fprint(out, `<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>`)
+		case strings.HasPrefix(r.URL.Path, "/versioned"):
+			fmt.Fprint(out, `<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>`)
+		default:
+			fmt.Fprint(out, `<VersioningConfiguration/>`)
+		}
+	}))
+	t.Cleanup(server.Close)
+	store, err := open.Open(t.Context(), "store", os.Getenv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Now: time.Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range []string{"versioned/a", "versioned/b", "plain/a"} {
+		table := manifest.Place{Kind: manifest.PlaceDelta, Address: "s3://" + folder + "?region=us-east-1&endpoint=" + server.URL}
+		if err := topic.AddPlace(t.Context(), table); err != nil {
+			t.Fatal(err)
+		}
+	}
+	code, text := ask(t, "", "erase", "t", "--key", "ann")
+	if code != program.Done || strings.Count(text, "versioning or soft delete") != 1 || !strings.Contains(text, "s3://versioned/") {
+		t.Errorf("exit %d\n%s", code, text)
+	}
 }
 
 func TestEraseFindsAKeyThatDoesNotFitItsColumn(t *testing.T) {

@@ -105,7 +105,7 @@ func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]b
 		setUntil(r.History.Held, o.Ages)
 	}
 	if r.State == erase.Erased || r.State == erase.Waiting {
-		j.versioning.Do(func() { j.warnOfVersioning(ctx, t) })
+		j.warnOfVersioning(ctx, t)
 	}
 	if otherKeys == nil && !s.HasAllKeys {
 		if otherKeys, err = findRecordedOtherKeys(ctx, t, meaningsOf(typed)); err != nil {
@@ -154,18 +154,4 @@ func (j *Runner) warnOfKeyless(ctx context.Context, t *manifest.Topic) error {
 		j.log().Warn("rows without a key cannot be erased, and the topic has some; they stay until value_retention and retention drop them", "topic", t.Name())
 	}
 	return err
-}
-
-func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic) {
-	bare, err := j.bareStore(ctx, t)
-	bucket, ok := bare.(objstore.Versioned)
-	if err != nil || !ok {
-		return
-	}
-	switch keeps, err := bucket.KeepsDeleted(ctx); {
-	case err != nil:
-		j.log().Warn("it is not known whether the bucket keeps deleted objects; see docs/reference/erase.md", "err", err)
-	case keeps:
-		j.log().Warn("the bucket has versioning or soft delete, so it keeps the bytes of deleted objects; docs/reference/erase.md shows how to delete them")
-	}
 }

@@ -63,7 +63,7 @@ type Runner struct {
 	// WatchPublish is called when the update of a table begins, and done at its end. It can be nil.
 	WatchPublish func(topic string) (_ publish.Progress, done func())
 
-	versioning sync.Once // the bucket was asked whether it keeps deleted objects
+	askedBuckets sync.Map // those that were asked whether they keep deleted objects; see isFirstQuestion
 }
 
 func (j *Runner) now() time.Time {

@@ -1,0 +1,63 @@
+package jobs
+
+import (
+	"context"
+	"os"
+
+	"github.com/ledgerfold/ledgerfold/internal/store/storeaddr"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/open"
+)
+
+const unknownVersioning = "it is not known whether the bucket keeps deleted objects; see docs/reference/erase.md"
+
+// warnOfVersioning tells which buckets keep the bytes that an erasure has deleted: that of the store, and those of the topic's tables.
+// It asks each bucket once. A table in a catalog is left out, because only the catalog may have its credentials.
+func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic) {
+	if j.isFirstQuestion(j.Address) {
+		if bare, err := j.bareStore(ctx, t); err == nil {
+			j.warnIfVersioned(ctx, bare)
+		}
+	}
+	if j.Address == "" {
+		return // the caller has opened the store itself, so the environment may not have the credentials
+	}
+	places, err := t.Places(ctx)
+	if err != nil {
+		j.log().Warn(unknownVersioning, "topic", t.Name(), "err", err)
+		return
+	}
+	for _, p := range places {
+		isTable := p.Kind == manifest.PlaceDelta || p.Kind == manifest.PlaceIceberg
+		if !isTable || p.Catalog != "" || !storeaddr.IsInBucket(p.Address) || !j.isFirstQuestion(p.Address) {
+			continue
+		}
+		if bare, err := open.Open(ctx, p.Address, os.Getenv); err == nil { // the erasure reports a table that it cannot open
+			j.warnIfVersioned(ctx, bare, "table", p.Address)
+		}
+	}
+}
+
+// isFirstQuestion reports whether this is the first call for the bucket of an address. An empty address stands for the store.
+func (j *Runner) isFirstQuestion(address string) bool {
+	bucket, _ := storeaddr.Parse(address)
+	bucket.Path = ""
+	_, wasAsked := j.askedBuckets.LoadOrStore(bucket, true)
+	return !wasAsked
+}
+
+// warnIfVersioned adds the attributes to its warning.
+func (j *Runner) warnIfVersioned(ctx context.Context, bare objstore.Store, attributes ...any) {
+	bucket, isBucket := bare.(objstore.Versioned)
+	if !isBucket {
+		return
+	}
+	log := j.log().With(attributes...)
+	switch keeps, err := bucket.KeepsDeleted(ctx); {
+	case err != nil:
+		log.Warn(unknownVersioning, "err", err)
+	case keeps:
+		log.Warn("the bucket has versioning or soft delete, so it keeps the bytes of deleted objects; docs/reference/erase.md shows how to delete them")
+	}
+}
