@@ -194,8 +194,19 @@ func (e entraTokens) Token() (*oauth2.Token, error) {
 	if err != nil && ctx.Err() != nil {
 		return nil, rest.ErrOutage
 	}
+	if err != nil && isOutageOfCLI(err) {
+		return nil, fmt.Errorf("%w: %s", rest.ErrOutage, rest.Line(err.Error()))
+	}
 	if err != nil {
 		return nil, err
 	}
 	return &oauth2.Token{AccessToken: token.Token, Expiry: token.ExpiresOn}, nil
+}
+
+// isOutageOfCLI reports whether Azure's CLI could not reach the service for credentials. The CLI has one exit code for all failures,
+// and prints the error of Python's HTTP client. A certificate that it does not trust is no outage.
+func isOutageOfCLI(err error) bool {
+	text := err.Error()
+	hasNoConnection := strings.Contains(text, "HTTPSConnectionPool(") || strings.Contains(text, "Connection aborted.")
+	return hasNoConnection && !strings.Contains(text, "CERTIFICATE_VERIFY_FAILED")
 }

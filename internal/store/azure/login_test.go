@@ -115,6 +115,25 @@ func TestTheCLIIsAskedOnceForAllStores(t *testing.T) {
 	}
 }
 
+func TestAnOutageOfTheCLIIsNoRefusal(t *testing.T) {
+	const pool = "ERROR: HTTPSConnectionPool(host='login.test', port=443): Max retries exceeded with url: /token "
+	for output, isFinal := range map[string]bool{
+		pool + "(Caused by NewConnectionError('no route'))":         false,
+		pool + "(Caused by SSLError('CERTIFICATE_VERIFY_FAILED'))":  true,
+		"ERROR: ('Connection aborted.', ConnectionResetError(104))": false,
+		"ERROR: Please run 'az login' to setup account.":            true,
+	} {
+		bin := t.TempDir()
+		if err := os.WriteFile(filepath.Join(bin, "az"), fmt.Appendf(nil, "#!/bin/sh\necho %q >&2\nexit 1\n", output), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		setOnly(t, "PATH="+bin)
+		if _, err := authorization(t, lake); err == nil || objstore.IsOutcome(err) != isFinal {
+			t.Errorf("after %q: %v", output, err)
+		}
+	}
+}
+
 // None of these variables says that there is a metadata server.
 func TestOpenNamesWhatIsWrongWithTheVariables(t *testing.T) {
 	for variable, want := range map[string]string{

@@ -18,6 +18,7 @@ var readsErrorTexts = map[string]string{
 	"cmd/internal/program.onUsageError":              "urfave/cli has no error type for it",
 	"internal/source/postgres/server.parseConfig":    "pgx puts the address into its message",
 	"internal/source/postgres/server.explainConnect": "pgx has no error types for TLS",
+	"internal/store/azure.isOutageOfCLI":             "Azure's CLI has one exit code for all failures",
 	"internal/ops/syncfile.Parse":                    "the YAML library has the line only in its message",
 	"manifest.CauseOf":                               "shortens the paths in a text for people",
 	"cmd/internal/program.explain":                   "indents the lines for a terminal",
