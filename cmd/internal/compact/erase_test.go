@@ -88,6 +88,11 @@ func TestEraseReachesTablesElsewhere(t *testing.T) {
 
 func TestEraseWarnsOnceOfEachBucketWithATableThatKeepsDeletedObjects(t *testing.T) {
 	shopStore(t)
+	const syncFile = "store: store\nsources: [{from: rows.csv, topic: h, key: id, history: true}]\n"
+	if err := errors.Join(os.WriteFile("rows.csv", []byte("id\nann\n"), 0o600), os.WriteFile("h.yaml", []byte(syncFile), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	must(t, "", "sync", "h.yaml")
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -105,18 +110,21 @@ func TestEraseWarnsOnceOfEachBucketWithATableThatKeepsDeletedObjects(t *testing.
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Now: time.Now})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, folder := range []string{"versioned/a", "versioned/b", "plain/a"} {
-		table := manifest.Place{Kind: manifest.PlaceDelta, Address: "s3://" + folder + "?region=us-east-1&endpoint=" + server.URL}
-		if err := topic.AddPlace(t.Context(), table); err != nil {
+	for name, folders := range map[string][]string{"h": {"versioned/a", "versioned/b", "plain/a"}, "h_history": {"versioned-too/a"}} {
+		topic, err := manifest.Open(t.Context(), store, name, manifest.Env{Now: time.Now})
+		if err != nil {
 			t.Fatal(err)
 		}
+		for _, folder := range folders {
+			table := manifest.Place{Kind: manifest.PlaceDelta, Address: "s3://" + folder + "?region=us-east-1&endpoint=" + server.URL}
+			if err := topic.AddPlace(t.Context(), table); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
-	code, text := ask(t, "", "erase", "t", "--key", "ann")
-	if code != program.Done || strings.Count(text, "versioning or soft delete") != 1 || !strings.Contains(text, "s3://versioned/") {
+	code, text := ask(t, "", "erase", "h", "--key", "ann")
+	namesBoth := strings.Contains(text, "s3://versioned/") && strings.Contains(text, "s3://versioned-too/")
+	if code != program.Done || strings.Count(text, "versioning or soft delete") != 2 || !namesBoth {
 		t.Errorf("exit %d\n%s", code, text)
 	}
 }

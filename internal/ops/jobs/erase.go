@@ -105,7 +105,7 @@ func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]b
 		setUntil(r.History.Held, o.Ages)
 	}
 	if r.State == erase.Erased || r.State == erase.Waiting {
-		j.warnOfVersioning(ctx, t)
+		j.warnOfVersioning(ctx, t, &r.Result)
 	}
 	if otherKeys == nil && !s.HasAllKeys {
 		if otherKeys, err = findRecordedOtherKeys(ctx, t, meaningsOf(typed)); err != nil {

@@ -2,8 +2,11 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"os"
+	"slices"
 
+	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/store/storeaddr"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -12,21 +15,39 @@ import (
 
 const unknownVersioning = "it is not known whether the bucket keeps deleted objects; see docs/reference/erase.md"
 
-// warnOfVersioning tells which buckets keep the bytes that an erasure has deleted: that of the store, and those of the topic's tables.
-// It asks each bucket once. A table in a catalog is left out, because only the catalog may have its credentials.
-func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic) {
+// warnOfVersioning tells which buckets keep the bytes that an erasure has deleted: that of the store, and those of the tables of the
+// topic, its history, its dead letters and its rejects. It asks each bucket once.
+func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic, r *erase.Result) {
 	if j.isFirstQuestion(j.Address) {
 		if bare, err := j.bareStore(ctx, t); err == nil {
 			j.warnIfVersioned(ctx, bare)
 		}
 	}
 	if j.Address == "" {
-		return // the caller has opened the store itself, so the environment may not have the credentials
+		return // as in bareStore, such a runner opens no bucket by itself
 	}
-	places, err := t.Places(ctx)
+	err := j.warnOfTables(ctx, t)
+	sideTopics := slices.Concat(r.DeadLetters, r.Rejects)
+	if r.History != nil {
+		sideTopics = append(sideTopics, *r.History)
+	}
+	for _, side := range sideTopics {
+		topic, sideErr := t.Sibling(ctx, side.Topic)
+		if sideErr == nil {
+			sideErr = j.warnOfTables(ctx, topic)
+		}
+		err = errors.Join(err, sideErr)
+	}
 	if err != nil {
 		j.log().Warn(unknownVersioning, "topic", t.Name(), "err", err)
-		return
+	}
+}
+
+// warnOfTables leaves out a table in a catalog, because only the catalog may have its credentials.
+func (j *Runner) warnOfTables(ctx context.Context, t *manifest.Topic) error {
+	places, err := t.Places(ctx)
+	if err != nil {
+		return err
 	}
 	for _, p := range places {
 		isTable := p.Kind == manifest.PlaceDelta || p.Kind == manifest.PlaceIceberg
@@ -37,12 +58,13 @@ func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic) {
 			j.warnIfVersioned(ctx, bare, "table", p.Address)
 		}
 	}
+	return nil
 }
 
 // isFirstQuestion reports whether this is the first call for the bucket of an address. An empty address stands for the store.
 func (j *Runner) isFirstQuestion(address string) bool {
 	bucket, _ := storeaddr.Parse(address)
-	bucket.Path = ""
+	bucket.Path, bucket.Region, bucket.PathStyle = "", "", ""
 	_, wasAsked := j.askedBuckets.LoadOrStore(bucket, true)
 	return !wasAsked
 }
