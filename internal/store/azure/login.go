@@ -204,9 +204,10 @@ func (e entraTokens) Token() (*oauth2.Token, error) {
 }
 
 // isOutageOfCLI reports whether Azure's CLI could not reach the service for credentials. The CLI has one exit code for all failures,
-// and prints the error of Python's HTTP client. A certificate that it does not trust is no outage.
+// and prints the error of Python's HTTP client. A wrong certificate, or a refusal by a proxy, is no outage.
 func isOutageOfCLI(err error) bool {
 	text := err.Error()
 	hasNoConnection := strings.Contains(text, "HTTPSConnectionPool(") || strings.Contains(text, "Connection aborted.")
-	return hasNoConnection && !strings.Contains(text, "CERTIFICATE_VERIFY_FAILED")
+	isRefused := strings.Contains(strings.ToLower(text), "certificate") || strings.Contains(text, "Tunnel connection failed: 40")
+	return hasNoConnection && !isRefused
 }

@@ -118,10 +118,12 @@ func TestTheCLIIsAskedOnceForAllStores(t *testing.T) {
 func TestAnOutageOfTheCLIIsNoRefusal(t *testing.T) {
 	const pool = "ERROR: HTTPSConnectionPool(host='login.test', port=443): Max retries exceeded with url: /token "
 	for output, isFinal := range map[string]bool{
-		pool + "(Caused by NewConnectionError('no route'))":         false,
-		pool + "(Caused by SSLError('CERTIFICATE_VERIFY_FAILED'))":  true,
-		"ERROR: ('Connection aborted.', ConnectionResetError(104))": false,
-		"ERROR: Please run 'az login' to setup account.":            true,
+		pool + "(Caused by NewConnectionError('no route'))":              false,
+		pool + "(Caused by SSLError('CERTIFICATE_VERIFY_FAILED'))":       true,
+		"ERROR: ('Connection aborted.', ConnectionResetError(104))":      false,
+		pool + "(Caused by ProxyError('Tunnel connection failed: 407'))": true,
+		pool + "(Caused by SSLError(CertificateError('hostname')))":      true,
+		"ERROR: Please run 'az login' to setup account.":                 true,
 	} {
 		bin := t.TempDir()
 		if err := os.WriteFile(filepath.Join(bin, "az"), fmt.Appendf(nil, "#!/bin/sh\necho %q >&2\nexit 1\n", output), 0o700); err != nil {
