@@ -54,9 +54,12 @@ func (j *Runner) warnOfTables(ctx context.Context, t *manifest.Topic) error {
 		if !isTable || p.Catalog != "" || !storeaddr.IsInBucket(p.Address) || !j.isFirstQuestion(p.Address) {
 			continue
 		}
-		if bare, err := open.Open(ctx, p.Address, os.Getenv); err == nil { // the erasure reports a table that it cannot open
-			j.warnIfVersioned(ctx, bare, "table", p.Address)
+		bare, err := open.Open(ctx, p.Address, os.Getenv)
+		if err != nil {
+			j.log().Warn(unknownVersioning, "topic", t.Name(), "err", err)
+			continue
 		}
+		j.warnIfVersioned(ctx, bare, "table", p.Address)
 	}
 	return nil
 }
