@@ -53,7 +53,8 @@ func (p provenance) isFromLog(m *segments.Message) bool {
 
 // isDatedBySnapshot reports whether a message is a snapshot row with the time that its connector has given it.
 func (p provenance) isDatedBySnapshot(m *segments.Message) bool {
-	return isSnapshotRow(p.isChange, p.event) && p.timing == format.TimingOfRecord && m.EventTime.Valid && !p.isFromLog(m)
+	isDated := p.timing == format.TimingOfRecord && m.EventTime.Valid
+	return isDated && m.Value != nil && isSnapshotRow(p.isChange, p.event) && !p.isFromLog(m)
 }
 
 // losesTie reports whether a change has the event time of the one that its key holds, while their ids prove that it is older.
@@ -99,7 +100,7 @@ func contenderOf(id segments.ChangeID, published segments.Millis, value []byte) 
 
 // follow takes each row of the segment that has a key, before judge does.
 func (c *contest) follow(row *appender.Row) {
-	if row.Kind == segments.KindMessage && provenanceOf(row).isDatedBySnapshot(&row.Message) {
+	if provenanceOf(row).isDatedBySnapshot(&row.Message) {
 		c.snapshotTime = max(c.snapshotTime, row.EventTime.V)
 	}
 }

@@ -62,12 +62,16 @@ func TestAnLSNWithoutACommitTimeBreaksNoTie(t *testing.T) {
 }
 
 func TestTheDoubtAboutAResentChangeWithoutAnIDDoesNotDependOnTheCut(t *testing.T) {
-	events := withoutLSNs(snapshot(10, 2, "S").sent(20), insert(5, 1, "A").sent(21), update(6, 1, "B").sent(22), insert(5, 1, "A").sent(23))
-	for cut := range events {
-		to := newTopic(t, byEventTime...)
-		to.send(events[:cut]...)
-		to.send(events[cut:]...)
-		to.wantDoubt(manifest.DoubtSnapshotOverlap, true)
+	for _, events := range [][]event{
+		withoutLSNs(snapshot(10, 2, "S").sent(20), insert(5, 1, "A").sent(21), update(6, 1, "B").sent(22), insert(5, 1, "A").sent(23)),
+		withoutLSNs(insert(5, 1, "A").sent(20), update(6, 1, "B").sent(21), snapshot(10, 2, "S").sent(22), insert(5, 1, "A").sent(23)),
+	} {
+		for cut := range events {
+			to := newTopic(t, byEventTime...)
+			to.send(events[:cut]...)
+			to.send(events[cut:]...)
+			to.wantDoubt(manifest.DoubtSnapshotOverlap, true)
+		}
 	}
 }
 

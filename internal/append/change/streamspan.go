@@ -25,7 +25,7 @@ type streamSpan struct {
 	firstCommit segments.Null[segments.Millis] // the earliest time of an id
 	firstChange segments.Null[segments.Millis] // the earliest event time that a connector has given to a change
 
-	isDisordered bool // a change may contest an earlier row of the segment
+	isDisordered bool // a change may lose a tie to an earlier row of the segment
 
 	// The LSNs of concurrent transactions interleave, which matters only if they have a key in common. These are the first changes at
 	// times.Commit, and the greatest LSN of all.
@@ -51,7 +51,7 @@ func earlierOf(known segments.Null[segments.Millis], time segments.Millis) segme
 // add takes the next message with a key, or a TRUNCATE.
 func (s *streamSpan) add(rec *appender.Record, m *segments.Message) {
 	from := provenance{rec.IsChange, rec.Event, rec.Timing}
-	if rec.Truncates == nil && from.isDatedBySnapshot(m) {
+	if from.isDatedBySnapshot(m) {
 		s.times.Snapshot = max(s.times.Snapshot, m.EventTime.V)
 	}
 	if !from.isFromLog(m) {
@@ -59,7 +59,6 @@ func (s *streamSpan) add(rec *appender.Record, m *segments.Message) {
 	}
 	if from.timing == format.TimingOfRecord && m.EventTime.Valid {
 		s.firstChange = earlierOf(s.firstChange, m.EventTime.V)
-		s.isDisordered = s.isDisordered || m.EventTime.V <= s.times.Snapshot
 	}
 	if m.Change.Time != 0 {
 		s.firstCommit = earlierOf(s.firstCommit, m.Change.Time)
@@ -92,26 +91,26 @@ func (s *streamSpan) addID(id segments.ChangeID, key []byte) {
 
 func (s *streamSpan) hasChanges() bool { return s.firstCommit.Valid || s.firstChange.Valid }
 
-// isThrough reports whether a time is not after a stored one, which is 0 if there is none.
-func isThrough(time segments.Null[segments.Millis], stored segments.Millis) bool {
-	return time.Valid && stored != 0 && time.V <= stored
+// isThrough reports whether a time is not after a latest one, which is 0 if there is none.
+func isThrough(time segments.Null[segments.Millis], latest segments.Millis) bool {
+	return time.Valid && latest != 0 && time.V <= latest
 }
 
 // findContested returns the keys of a segment that may have a tie or an overlap.
 func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) ([]string, error) {
 	span, stored := &d.times.stream, rows.Base.StreamTimes
 	edit.StreamTimes = span.times
-	comparesWithin := span.isDisordered || isThrough(span.firstChange, stored.Snapshot)
+	snapshotTime := max(stored.Snapshot, span.times.Snapshot) // held never has a later one, so no key is missed
+	comparesWithin := span.isDisordered || isThrough(span.firstChange, snapshotTime)
 	if !comparesWithin && !isThrough(span.firstCommit, stored.Commit) {
 		return nil, nil
 	}
 
 	mayContestStored := func(row *appender.Row) bool {
 		mayTie := row.Change.Time != 0 && row.Change.Time <= stored.Commit
-		mayOverlap := row.Timing == format.TimingOfRecord && isThrough(row.EventTime, stored.Snapshot)
+		mayOverlap := row.Timing == format.TimingOfRecord && isThrough(row.EventTime, snapshotTime)
 		return (mayTie || mayOverlap) && provenanceOf(row).isFromLog(&row.Message)
 	}
-	snapshotTime := max(stored.Snapshot, span.times.Snapshot)
 	search := order.Contest{
 		Base: rows.Base, Rows: orderedRows(ctx, rows, aborted, mayContestStored), ComparesWithin: comparesWithin,
 		Contests: func(row, held order.Row) bool {
