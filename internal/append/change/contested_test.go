@@ -61,6 +61,15 @@ func TestAnLSNWithoutACommitTimeBreaksNoTie(t *testing.T) {
 	to.wantRows("1=B")
 }
 
+func TestAReplayedChangeWinsItsTie(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.settings.Format.IsReplay = true
+	to.send(update(2, 1, "B").at(1))
+	to.settings.Format.IsReplay = false
+	to.send(update(1, 1, "A"))
+	to.wantRows("1=B")
+}
+
 func TestTheDoubtAboutAResentChangeWithoutAnIDDoesNotDependOnTheCut(t *testing.T) {
 	for _, events := range [][]event{
 		withoutLSNs(snapshot(10, 2, "S").sent(20), insert(5, 1, "A").sent(21), update(6, 1, "B").sent(22), insert(5, 1, "A").sent(23)),

@@ -54,6 +54,9 @@ func (s *streamSpan) add(rec *appender.Record, m *segments.Message) {
 	if from.isDatedBySnapshot(m) {
 		s.times.Snapshot = max(s.times.Snapshot, m.EventTime.V)
 	}
+	if m.Change.Time != 0 { // a replayed change loses no tie, but can win one
+		s.addID(m.Change, m.Key)
+	}
 	if !from.isFromLog(m) {
 		return
 	}
@@ -62,7 +65,6 @@ func (s *streamSpan) add(rec *appender.Record, m *segments.Message) {
 	}
 	if m.Change.Time != 0 {
 		s.firstCommit = earlierOf(s.firstCommit, m.Change.Time)
-		s.addID(m.Change, m.Key)
 	}
 }
 
