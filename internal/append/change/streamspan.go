@@ -102,6 +102,9 @@ func isThrough(time segments.Null[segments.Millis], latest segments.Millis) bool
 func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) ([]string, error) {
 	span, stored := &d.times.stream, rows.Base.StreamTimes
 	edit.StreamTimes = span.times
+	if !span.hasChanges() { // MayGrow has then not bounded the number of keys
+		return nil, nil
+	}
 	snapshotTime := max(stored.Snapshot, span.times.Snapshot) // held never has a later one, so no key is missed
 	comparesWithin := span.isDisordered || isThrough(span.firstChange, snapshotTime)
 	if !comparesWithin && !isThrough(span.firstCommit, stored.Commit) {
