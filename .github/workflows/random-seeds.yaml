@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [properties, worlds, histories, changes]
+        part: [properties, worlds, histories, changes, cuts, alarms]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
