@@ -79,6 +79,7 @@ func distinct(ledger, rows int) string {
 // partition. Two pages of each index must take two rounds of reads, and not one for each
 // partition.
 func TestPagesThatEndNearEachOtherAreReadTogether(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const originals, rows = 12, 6000 // two pages of each index
 		w := newWorld(t, "layout=rows")  // these originals have stored pages

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/topic/locator"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 )
@@ -38,6 +39,7 @@ func (w *world) changeSome(ledger, keys int) {
 }
 
 func TestTheBytesThatARunReadsFollowItsChanges(t *testing.T) {
+	tier.Slow(t)
 	const changes = 40
 	for _, keys := range []int{5000, 50_000} {
 		w := locatedWorld(t, keys)

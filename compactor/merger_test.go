@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 )
@@ -71,6 +72,7 @@ func TestSparseUpdatesAreMergedWithinAnyMemory(t *testing.T) {
 }
 
 func TestMergingReadsLargeRowsAboutOnce(t *testing.T) {
+	tier.Slow(t)
 	const keys = 1000
 	noise := rand.NewChaCha8([32]byte{})
 	large := func(int) string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
@@ -55,6 +56,7 @@ func misordered(t *testing.T, settings ...string) *world {
 }
 
 func TestARebuildAppliesTheCurrentRuleToAllOriginals(t *testing.T) {
+	tier.Slow(t)
 	rules := map[string]string{
 		"fold=last":        `a={"y":2} b c={"z":1}`,
 		"fold=first":       `a={"x":1} b c={"z":1}`,

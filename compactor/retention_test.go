@@ -10,12 +10,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Each day a partition of Kafka brings two records, with a gap before them.
 func TestAPartitionOfKafkaStopsGrowing(t *testing.T) {
+	tier.Slow(t)
 	w := testtopic.New(t, "retention=7d")
 	var objects []int
 	for day := range 60 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -73,6 +74,7 @@ func TestEachSearchFindsTheSameRows(t *testing.T) {
 // A run over one new message reads a page of the key index of each older segment, and no
 // deletion vector but that of the segment that has the key.
 func TestOneMessageCostsAPageOfEachKeyIndex(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, "segment_bytes=1MiB")
 	for ledger := range 2 {
 		w.add(distinct(ledger, 30_000))

@@ -111,6 +111,7 @@ func TestAllProcessesUseTheSameRanges(t *testing.T) {
 
 // Write tasks end between entries, also in the middle of an original.
 func TestRangesEndWithinAnOriginal(t *testing.T) {
+	tier.Slow(t)
 	var text strings.Builder
 	for entry := range 200 {
 		for i := range 3 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
@@ -44,6 +45,7 @@ func replaceAll(t *testing.T, table *Table, n, files int, at time.Time) (removed
 }
 
 func TestACommitDecodesNoRemovesOfTheCheckpointWhichStillHasThem(t *testing.T) {
+	tier.Slow(t)
 	now := start
 	store := &mem.Store{Now: func() time.Time { return now }}
 	table := &Table{Objects: store}

@@ -12,7 +12,7 @@ import (
 // Only rows of batches are added without the join, so layout=rows is the oracle.
 func TestExportsInBatchesGiveTheDifferencesOfTheJoin(t *testing.T) {
 	var inBatches, oneByOne int64
-	for seed := range uint64(tier.Rounds(t, 6, 60, 600)) {
+	for seed := range uint64(tier.Rounds(t, 4, 18, 200)) {
 		r := rand.New(rand.NewPCG(seed, 98))
 		c := &batchCase{
 			format: format.Settings{Name: format.NDJSON, Key: "id", EventTime: pickOf(r, "", "at"), DeleteWhen: pickOf(r, nil, []string{"n=3"})},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
@@ -54,6 +55,7 @@ func (d distant) Delete(ctx context.Context, key string) error {
 // TestManyIngestsAtOnceAllSucceed has a change of the settings among them, which stands for all
 // edits that do not conflict with an append.
 func TestManyIngestsAtOnceAllSucceed(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const writers = 128
 		base := new(mem.Store)

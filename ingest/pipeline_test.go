@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -41,6 +42,7 @@ func (s rowShape) text(lines, nth int) string {
 }
 
 func TestResultsAndErrorsAreTheSameOnAnyNumberOfCores(t *testing.T) {
+	tier.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for _, shape := range rowShapes {
 		text := shape.text(15_000, 3500)
@@ -69,6 +71,7 @@ func TestResultsAndErrorsAreTheSameOnAnyNumberOfCores(t *testing.T) {
 }
 
 func TestARunAllocatesNothingForARow(t *testing.T) {
+	tier.Slow(t)
 	const lines = 40_000
 	for _, shape := range rowShapes {
 		text := shape.text(lines, lines+1)

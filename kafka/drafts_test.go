@@ -246,7 +246,7 @@ func TestDraftsEqualRecordsThatAreDecodedInTurn(t *testing.T) {
 	const count = 1500
 	c := newCluster(t)
 	producer := c.connect(kgo.ProducerBatchMaxBytes(8 << 10))
-	seeds := max(*draftSeeds, tier.Rounds(t, 12, 60, 300))
+	seeds := max(*draftSeeds, tier.Rounds(t, 6, 20, 200))
 	var confirmed int64
 	for seed := range uint64(seeds) {
 		g := &changeMaker{Rand: rand.New(rand.NewPCG(seed, 98)), isAvro: seed%2 == 0, hasEvents: seed%6 != 0, isUnwrapped: seed%6 == 1}

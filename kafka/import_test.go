@@ -80,6 +80,7 @@ func texts(records []*kgo.Record) (all []string) {
 // TestATopicHasWhatAConsumerHas imports again and again while producers of all kinds write, and both sides
 // compact. Then it restores the topic into another one, and imports that.
 func TestATopicHasWhatAConsumerHas(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t)
 	from := c.create(2, map[string]string{
 		"cleanup.policy": "compact", "retention.ms": "-1", "delete.retention.ms": "9000000000000",

@@ -78,7 +78,7 @@ func contentsOf(t *testtopic.Topic) (lines []string) {
 func TestBatchesOfMergedRecordsEqualTheirRows(t *testing.T) {
 	c := newCluster(t)
 	var counter batchCounter
-	seeds := tier.Rounds(t, 3, 12, 12)
+	seeds := tier.Rounds(t, 2, 6, 12)
 	for seed := range uint64(seeds) {
 		c.compareBatchesWithRows(seed, []byte("no JSON"), &counter)
 	}

@@ -45,6 +45,7 @@ var deltaTables = tabletest.Format{
 // TestEnginesReadWhatReadersRead compares DuckDB, Polars and delta-rs with the reader.
 func TestEnginesReadWhatReadersRead(t *testing.T) { tabletest.Compare(t, deltaTables) }
 func TestTheTableIsACompactedVersion(t *testing.T) {
+	tier.Slow(t)
 	tabletest.TheTableIsACompactedVersion(t, deltaTables)
 }
 func TestAPreviewNeverChangesTheTable(t *testing.T) {

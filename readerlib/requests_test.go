@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -117,6 +118,7 @@ func TestAnswersCostTheRequestsThatAreDocumented(t *testing.T) {
 
 // Blocks are read only if they may have a message that is asked for, and together.
 func TestOnlyWhatIsAskedForIsRead(t *testing.T) {
+	tier.Slow(t)
 	const n, size = 32, 100_000
 	large := strings.Repeat("v", size)
 	raw, compacted := readerlib.Options{}, readerlib.Options{View: readerlib.Compacted}

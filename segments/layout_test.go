@@ -162,6 +162,7 @@ func TestShreddedValuesComeBackByteForByte(t *testing.T) {
 
 // In long segments, numbers outgrow their widths and texts their dictionaries after some batches are encoded.
 func TestLongShreddedSegmentsComeBackAndAreTheSameOnAnyCores(t *testing.T) {
+	tier.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	rows := repeated(20_000, func(i int) string {
 		late := ""
@@ -235,6 +236,7 @@ func TestEachValidObjectIsShredded(t *testing.T) {
 }
 
 func TestNamesThatAreDataMakeNoColumns(t *testing.T) {
+	tier.Slow(t)
 	settings := WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4}
 	nested := repeated(3000, func(i int) string { return fmt.Sprintf(`{"n":%d,"by user":{"u%d":1}}`, i, i) })
 	s := store(t, settings, nested)

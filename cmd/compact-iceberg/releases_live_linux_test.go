@@ -15,11 +15,13 @@ import (
 )
 
 func TestTheStoreOfRelease040KeepsItsCursorsAndDoubts(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	unpackLive(t, "0.4.0").Replay()
 }
 
 func TestTheStoreOfRelease050KeepsItsCursorsAndMarks(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	f := unpackLive(t, "0.5.0")
 	f.WantFeatures("public.orders", "postgres_cursor", "postgres_money", "zoneless_times", "column_checksums")

@@ -234,6 +234,7 @@ func FuzzJSON(f *testing.F) {
 }
 
 func TestRowsAreReadWithoutAllocating(t *testing.T) {
+	tier.Slow(t)
 	d := rand.New(rand.NewPCG(1, 2))
 	const n = 20_000
 	table := randomTable(d, n)

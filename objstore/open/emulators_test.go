@@ -22,6 +22,7 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/contract"
@@ -58,7 +59,7 @@ func winsEachRaceOnce(t *testing.T, cloud peers.Cloud) {
 	for range 4 {
 		stores = append(stores, retry.New(openAt(t, cloud.URL("races"), cloud.Getenv), retry.Tries(3)))
 	}
-	for race := range 300 {
+	for race := range tier.Depth(t, 30, 300) {
 		if err := contract.Commit.Test(t.Context(), fmt.Sprint(race), stores...); err != nil {
 			t.Fatalf("race %d: %v", race, err)
 		}

@@ -57,6 +57,7 @@ var icebergTables = tabletest.Format{
 // by its address, and in the catalog of compact serve.
 func TestEnginesReadWhatReadersRead(t *testing.T) { tabletest.Compare(t, icebergTables) }
 func TestTheTableIsACompactedVersion(t *testing.T) {
+	tier.Slow(t)
 	tabletest.TheTableIsACompactedVersion(t, icebergTables)
 }
 func TestOldFilesAreCollected(t *testing.T) {
@@ -113,6 +114,7 @@ func TestAFirstSnapshotMakesNoTableUntilItIsComplete(t *testing.T) {
 }
 
 func TestATableHasOnlyStatesOfItsSource(t *testing.T) {
+	tier.Slow(t)
 	tabletest.ATableHasOnlyStatesOfItsSource(t, icebergTables)
 }
 

@@ -13,12 +13,14 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/open"
 )
 
 // After compact erase, no object of a store has the key or its values, also if it is decompressed. The views
 // of all other keys are as before.
 func TestAnErasedValueIsInNoObjectOfAStore(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	t.Run("folder", func(t *testing.T) {
 		t.Parallel()

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // history returns the lines of the change log in testdata/history.
@@ -68,6 +70,7 @@ func file(t *testing.T, line string) (path, content string) {
 // The test ingests the history in three parts, and compacts the topic after each. The messages
 // that are left are the files of the repository.
 func TestARealHistoryFoldsToItsTree(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range []string{"folder", "s3", "minio"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 var (
@@ -26,6 +28,7 @@ var (
 // A seed repeats the commands and their input. It does not repeat the exact times of the kills,
 // which depend on the machine.
 func TestAKilledCommandLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		kind string
 		n    int

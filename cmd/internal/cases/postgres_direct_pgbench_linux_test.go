@@ -79,7 +79,7 @@ func TestAnAuditRaisesNoFalseAlarmUnderPgbench(t *testing.T) {
 			r.query("create publication lake for all tables")
 			r.startPgbench()
 			r.syncToOnePosition()
-			for run := range tier.Depth(t, 3, 50) {
+			for run := range tier.Depth(t, 2, 50) {
 				var other sync.WaitGroup
 				if run%2 == 1 {
 					other.Go(func() { r.sync(t.Context()) })

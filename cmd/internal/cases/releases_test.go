@@ -48,6 +48,7 @@ func TestTheStoreOfRelease050OpensWhole(t *testing.T) {
 // A run replaces a locator that it cannot read, and gives the same answers. So the answers alone would not show that
 // today's programs understand the locator.
 func TestRunsUseTheLocatorOfRelease050(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const locators = "store/*/x/*/*.locator"
 	f := releasetest.Unpack(t, "0.5.0-locator")
@@ -74,6 +75,7 @@ func TestRunsUseTheLocatorOfRelease050(t *testing.T) {
 }
 
 func TestTheStoresOfRelease010OpenWholeAfterAnUpgrade(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for archive, topic := range map[string]string{"0.1.0": "devices", "0.1.0-more": "copy"} {
 		t.Run(archive, func(t *testing.T) {

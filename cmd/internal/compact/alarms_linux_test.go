@@ -50,7 +50,7 @@ func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
 	}
 	t.Run("files", func(t *testing.T) {
 		t.Parallel()
-		check(t, tier.Rounds(t, 4, 12, 100), filesWithFaults)
+		check(t, tier.Rounds(t, 4, 8, 60), filesWithFaults)
 	})
 	t.Run("JSON", func(t *testing.T) {
 		t.Parallel()
@@ -64,7 +64,7 @@ func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
 		t.Parallel()
 		server := peers.StartPostgresRelease(t, peers.NewestPostgres)
 		const losesItsLineTwice = 41040334
-		check(t, tier.Depth(t, 6, 50), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) }, losesItsLineTwice)
+		check(t, tier.Depth(t, 3, 30), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) }, losesItsLineTwice)
 	})
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
@@ -79,6 +81,7 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 
 // Two shops can have equal rows on one day, and numbers that look like dates. Neither is then a later export of the other.
 func TestADraftLosesNoShopInAnyLayout(t *testing.T) {
+	tier.Slow(t)
 	dates := []string{"dt=2026-03-01", "2026-03-01", "2026/03/01", "year=2026/month=03/day=01", "month=2026-03/dt=2026-03-01", "dt=2026-03-01/hour=10", "month=202603"}
 	layouts := []string{"shop=SHOP/DATE/a.csv", "DATE/shop=SHOP/a.csv", "shop=SHOP/DATE/stock_SHOP.csv", "shop=SHOP/till=20010101/DATE/a.csv"}
 	paths := []string{"shop=SHOP/stock_SHOP_2026-03-01.csv"}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/open"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -23,7 +24,12 @@ sources:
 func TestAWholePipelineRunsInEachCloud(t *testing.T) {
 	peers.EachCloud(t, func(t *testing.T, cloud peers.Cloud) {
 		for format, program := range map[string]string{"delta": "compact", "iceberg": "compact-iceberg"} {
-			t.Run(format, func(t *testing.T) { runPipeline(t, cloud, format, program) })
+			t.Run(format, func(t *testing.T) {
+				if _, name, _ := strings.Cut(t.Name(), "/"); name != "gcs/delta" && name != "azure-hierarchical/iceberg" {
+					tier.Third(t) // those two have each client and each format
+				}
+				runPipeline(t, cloud, format, program)
+			})
 		}
 	})
 }

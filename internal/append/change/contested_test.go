@@ -280,7 +280,7 @@ func (f *feed) String() string {
 // The oracle is the database. Once all events have arrived, the table equals it, or has a doubt that a snapshot has caused.
 func TestTiesAndSnapshotsGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 	right, suspect := 0, 0
-	seeds := eachSeed(t, 100, func(t *testing.T, random *rand.Rand) {
+	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		f := drawFeed(random)
 		var want []string
 		for id := 1; id <= 2; id++ {

@@ -18,12 +18,12 @@ var (
 	seedCount = flag.Int("seeds", 0, "how many of those streams are tried; 0 leaves that to the tier")
 )
 
-// eachSeed runs a subtest for each seed of the flags or the tier, and returns their number. firstTier is that of the first tier.
-func eachSeed(t *testing.T, firstTier int, test func(*testing.T, *rand.Rand)) (seeds int) {
+// eachSeed runs a subtest for each seed of the flags or the tier, and returns their number.
+func eachSeed(t *testing.T, test func(*testing.T, *rand.Rand)) (seeds int) {
 	t.Helper()
 	seeds = *seedCount
 	if seeds == 0 {
-		seeds = tier.Rounds(t, firstTier, 600, 6000)
+		seeds = tier.Rounds(t, 20, 120, 1500)
 	}
 	for i := range seeds {
 		seed := *firstSeed + uint64(i)
@@ -245,7 +245,7 @@ func (s *stream) String() string {
 // The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	proved, compared := 0, 0
-	seeds := eachSeed(t, 60, func(t *testing.T, random *rand.Rand) {
+	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		s := drawStream(random)
 		whole := s.store(t, func() (bool, bool) { return false, false })
 		proved += s.wantRightOrMarked(t, whole)

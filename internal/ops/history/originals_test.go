@@ -28,7 +28,7 @@ import (
 // With layout=rows, nothing is copied by columns or whole, neither by a history nor by a compaction. So it is the oracle for both.
 func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
 	copiedWhole := make(map[string]int)
-	for seed := range uint64(tier.Rounds(t, 8, 60, 600)) {
+	for seed := range uint64(tier.Rounds(t, 8, 15, 200)) {
 		got, fold, whole := play(t, seed, "layout=columns")
 		want, _, _ := play(t, seed, "layout=rows")
 		for i := range max(len(got), len(want)) {

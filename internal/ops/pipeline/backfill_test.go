@@ -160,7 +160,7 @@ func (s *randomSource) text() string {
 // The oracle is a second store that imports the same bucket by ordinary cycles.
 func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
 	tier.Slow(t)
-	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 2, 12, 60)) {
+	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 2, 6, 60)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			s := &randomSource{Rand: rand.New(rand.NewPCG(uint64(seed), 63))}

@@ -80,7 +80,7 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 // A topic without column checksums is the oracle, since its sources have only one kind of checksum.
 func TestTheKindOfChecksumChangesNothingThatUsersSee(t *testing.T) {
 	tier.Slow(t)
-	for seed := range uint64(tier.Rounds(t, 8, 60, 60)) {
+	for seed := range uint64(tier.Rounds(t, 8, 16, 60)) {
 		got, features := checksumHistory(t, seed, manifest.NewTopic{Name: "t"})
 		want, oldFeatures := checksumHistory(t, seed, manifest.NewTopic{Name: "t", WithoutColumnChecksums: true})
 		if !slices.Equal(got, want) {

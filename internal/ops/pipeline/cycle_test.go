@@ -115,6 +115,7 @@ func TestShardsDivideTheTopics(t *testing.T) {
 }
 
 func TestCyclesTakeFewRequests(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, "sources: ["+shop+"]")
 	b := w.startBroker("BROKER")
 	atMost := func(what string, most int64) {
@@ -141,6 +142,7 @@ func TestCyclesTakeFewRequests(t *testing.T) {
 }
 
 func TestDeletesInEachCycleDoNotPileUpSegments(t *testing.T) {
+	tier.Slow(t)
 	const cycles = 30
 	w := newWorld(t, "sources: ["+stock+"]")
 	store := count.New(w.Store)

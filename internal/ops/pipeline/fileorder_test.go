@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -17,6 +18,7 @@ func (w *world) putAt(minute int, name, rows string) {
 }
 
 func TestFilesOfUnknownOrderAreADoubtThatFileOrderRepairs(t *testing.T) {
+	tier.Slow(t)
 	for _, names := range [][2]string{ // the older one sorts last
 		{"zebra.csv", "apple.csv"}, {"xkqz.csv", "bwpt.csv"}, {"part-f3a9.csv", "part-ab7c.csv"}, {"30-Nov.csv", "01-Dec.csv"},
 		{"us/batch-8.csv", "eu/batch-8.csv"}, {"shard-1/8.csv", "shard-0/9.csv"},

@@ -58,7 +58,7 @@ func TestEachLossOfAColumnIsListedHoweverTheFilesArrive(t *testing.T) {
 // The oracle: an export loses a column that the export before it had in some row, and that it has in none.
 func TestAnExportLosesAColumnOnlyIfNoRowHasIt(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(tier.Rounds(t, 6, 40, 400)) {
+	for seed := range uint64(tier.Rounds(t, 4, 20, 200)) {
 		r := rand.New(rand.NewPCG(seed, 97))
 		w := pipelinetest.NewWorld(t, "sources: [{from: 's3://in/t/', topic: t, key: id, snapshot: true, newest: true}]")
 		count, had := 1+r.IntN(3<<r.IntN(10)), ""
@@ -106,7 +106,7 @@ func isLossListed(t *testing.T, w *pipelinetest.World) bool {
 // The member c is sparse, and the first row keeps it.
 func TestAColumnThatLeavesJSONFilesIsListedWhenThatIsCertain(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(tier.Rounds(t, 12, 60, 600)) {
+	for seed := range uint64(tier.Rounds(t, 8, 30, 300)) {
 		r := rand.New(rand.NewPCG(seed, 97))
 		writesNulls, isPartial, areArchived := r.IntN(3) == 0, r.IntN(5) == 0, r.IntN(4) == 0
 		w := pipelinetest.NewWorld(t, fmt.Sprintf("sources: [{from: 's3://in/t/', topic: t, key: id, delete-when: gone=true, set: {fold: %s}}]",

@@ -17,6 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -61,6 +62,7 @@ func (b broker) expire(topic string, before int64) {
 }
 
 func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct{ before, after, names, state string }{
 		{"key: id", "key: id, delete-when: Op=D", "`delete-when`", "a=2 c=1"},
 		{"key: id, delete-when: Op=D", "key: id", "`delete-when`", "a=2 b=1 c=1"},
@@ -198,6 +200,7 @@ func TestAResyncThatSkipsEventsLeavesAGapInAnEventTableAndAHistory(t *testing.T)
 }
 
 func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
+	tier.Slow(t)
 	restoreFirstRow := func(w *world, first manifest.Version) {
 		_, err := w.Runner.Restore(w.Context(), w.Topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
 		w.Must(err)

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestARemovedSettingIsADoubtUntilItIsDecided(t *testing.T) {
+	tier.Slow(t)
 	mistakes := []string{
 		"fold: first", "order: event_time", "value_retention: 7d", "retention: 7d", "schema: 'id long, *'", "keyless: drop", "empty_is_tombstone: true",
 	}

@@ -70,6 +70,7 @@ func (s *throttledStore) List(ctx context.Context, prefix, after string) iter.Se
 }
 
 func TestJobsSucceedIfHalfOfAllRequestsAreRefused(t *testing.T) {
+	tier.Slow(t)
 	for name, job := range map[string]func(*world, objstore.Store){
 		"sync": func(w *world, store objstore.Store) {
 			in := retry.New(newThrottledStore(w.In), nil)

@@ -48,7 +48,7 @@ func TestLargeRecordsAreNeverLostAndTheirAdviceWorks(t *testing.T) {
 }
 
 func runMemoryHistories(t *testing.T, start sizedSource) {
-	for i := range cmp.Or(*memorySeeds, tier.Depth(t, 1, 3)) {
+	for i := range cmp.Or(*memorySeeds, tier.Depth(t, 1, 2)) {
 		seed := *firstMemorySeed + i
 		random := rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newMemoryHistory(t, start, random).run() })

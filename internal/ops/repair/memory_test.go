@@ -152,6 +152,7 @@ func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
 }
 
 func TestAResyncWithLessMemoryKeepsARowThatItCannotRead(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	folder := t.TempDir()
 	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, rejects: aside", folder)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/append/reading"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -324,6 +325,7 @@ func TestANewLoadReplacesALoadThatWasRemovedLongAgo(t *testing.T) {
 }
 
 func TestANewLoadReplacesALoadWithoutRowsThatWasRemovedLongAgo(t *testing.T) {
+	tier.Slow(t)
 	inDMS(t, func(f *folder) {
 		f.put("eu/"+load1, "")
 		f.putManyChanges("eu")
@@ -350,6 +352,7 @@ func TestAFurtherShardIsAddedToATopicThatHasForgottenFiles(t *testing.T) {
 }
 
 func TestALoadWithoutRowsInAnotherFolderIsADoubtAfterASweep(t *testing.T) {
+	tier.Slow(t)
 	inDMS(t, func(f *folder) {
 		f.options = append(f.options, "allow-incomplete=true")
 		f.put("v1/"+load1, "1,a|")
@@ -365,6 +368,7 @@ func TestALoadWithoutRowsInAnotherFolderIsADoubtAfterASweep(t *testing.T) {
 }
 
 func TestAShardThatReturnsAfterASweepEndsWithItsLastChange(t *testing.T) {
+	tier.Slow(t)
 	inDMS(t, func(f *folder) {
 		write := func() {
 			f.put("us/"+load1, "1,a|")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -143,6 +144,7 @@ func TestAnExportThatMayBeOnlyAPartIsADoubt(t *testing.T) {
 }
 
 func TestGoingBackToAnOlderExportBringsBackNoErasedKeyAfterAnyKill(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	export := func(value string, keys ...int) string {
 		text := "id,v|"

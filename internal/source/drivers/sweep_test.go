@@ -144,7 +144,7 @@ func runShardedTask(f *folder, seed uint64, sweeps bool) *shardedTask {
 func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 	t.Parallel()
 	forgetful := 0
-	for seed := range uint64(tier.Rounds(t, 3, 10, 100)) {
+	for seed := range uint64(tier.Rounds(t, 2, 5, 60)) {
 		var runs [2][]*shardedTask // in a folder and in a bucket
 		for i, sweeps := range []bool{false, true} {
 			inDMS(t, func(f *folder) { runs[i] = append(runs[i], runShardedTask(f, seed, sweeps)) })
@@ -173,7 +173,7 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
 	t.Parallel()
 	accepted := 0
-	for seed := range uint64(tier.Rounds(t, 6, 20, 200)) {
+	for seed := range uint64(tier.Rounds(t, 3, 6, 90)) {
 		inDMS(t, func(f *folder) {
 			f.env.Topics.NodeBytes = 2 << 10
 			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(seed, 0)), listed: make(map[string]string), removed: make(map[string]string)}

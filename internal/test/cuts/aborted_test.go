@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -115,6 +116,7 @@ func (w *world) batchesOf(address string) (batches [][]byte) {
 const segmentOfLog = "k-0/00000000000000000000.log"
 
 func TestNothingIsCopiedFromATransactionThatIsAbortedLater(t *testing.T) {
+	tier.Slow(t)
 	for name, b := range borrowings() {
 		for commits, rows := range map[bool]string{false: b.ifAborted, true: b.ifCommitted} {
 			for _, from := range []string{"broker", "k-0/", segmentOfLog} {

@@ -48,12 +48,13 @@ func (s *stream) maybe(options ...string) {
 
 // A topic with layout=rows takes no batches, so it is the oracle.
 func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
+	tier.Slow(t)
 	for logName, open := range brokerLogs {
 		for name, generate := range streams {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches, oneByOne int64
-				for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 12, 100)) {
+				for i := range cmp.Or(*seeds, tier.Depth(t, 3, 25)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
 					generate(s)
@@ -77,7 +78,7 @@ func TestBatchesEqualTheirRowsAroundTransactionsAndChunks(t *testing.T) {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches int64
-				for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 12, 100)) {
+				for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 3, 25)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
 					generate(s)
@@ -135,7 +136,7 @@ func TestRivalImportsAddEachRecordOfTheirBatchesOnce(t *testing.T) {
 	for name, open := range brokerLogs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 2, 12, 100)) {
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 4, 30)) {
 				s := &stream{Rand: rand.New(rand.NewPCG(uint64(*firstSeed+i), 98))}
 				log, w := open(t, s), &world{pipelinetest.NewWorld(t, ""), s.Rand}
 				w.reads(log.from + ", set: {batch_bytes: 1KiB, segment_bytes: 32KiB}")

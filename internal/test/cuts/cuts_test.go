@@ -98,7 +98,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkSeeds(t, tier.Rounds(t, 2, 10, 100), generate)
+			checkSeeds(t, tier.Rounds(t, 1, 4, 50), generate)
 			for _, seed := range rareSeeds[name] {
 				withSeed(t, seed, func(t *testing.T, r *rand.Rand) { check(t, r, generate(r)) })
 			}

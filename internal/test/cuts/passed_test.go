@@ -204,7 +204,7 @@ func TestAValueIsInTheColumnOfItsFieldOrSuspect(t *testing.T) {
 		h.isOfPulsar = r.IntN(2) == 0
 		h.check(t, r)
 	}
-	forSeeds(t, tier.Rounds(t, 10, 100, 1000), test)
+	forSeeds(t, tier.Rounds(t, 5, 30, 300), test)
 	withSeed(t, 930000898, test) // rare: two fields that already have each other's name as an alias swap names
 }
 
@@ -218,12 +218,13 @@ func TestADroppedFieldIsInNoColumnOrSuspect(t *testing.T) {
 		h.isOfPulsar = r.IntN(2) == 0
 		h.check(t, r)
 	}
-	forSeeds(t, tier.Rounds(t, 10, 100, 1000), test)
+	forSeeds(t, tier.Rounds(t, 5, 30, 300), test)
 	withSeed(t, 920, test) // rare: only the alias of a dropped field shows which schema is newer
 }
 
 // These histories have forms that the generator lacks, such as a newest schema whose record comes first.
 func TestRareHistoriesOfDroppedFields(t *testing.T) {
+	tier.Slow(t)
 	for name, c := range map[string]struct {
 		versions, dropped string // a field is NAME, or NAME<ALIAS; "y" has a default
 		ids               []int

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -53,6 +54,7 @@ func TestARenamedColumnOfDeletesStopsTheImportUntilBothNamesHaveConditions(t *te
 }
 
 func TestNoDeleteOfARenamedColumnIsStoredInAnyOrder(t *testing.T) {
+	tier.Slow(t)
 	nested := func(schema string) string {
 		return `{"type":"record","name":"Outer","fields":[{"name":"m","type":` + schema + `},{"name":"k","type":"long"}]}`
 	}

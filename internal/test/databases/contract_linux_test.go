@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -47,10 +48,11 @@ var contract = map[string]func(*world){
 	},
 	"a kill shows all of a large transaction or none, and adds nothing twice": func(w *world) {
 		w.hurried("t", nil)
-		for round := range 12 {
+		rounds := tier.Depth(w.T, 4, 12)
+		for round := range rounds {
 			before := w.rows("t")
 			w.sql(insert("t", 1500*round+1, 1500*round+1500, "%[1]d, 'some words that fill a segment'"))
-			w.KilledAt(int64(2+2*round), func(_ context.Context, store objstore.Store) { _, _ = w.importWith(source.Env{Store: store}, "t", nil) })
+			w.KilledAt(int64(2+24*round/rounds), func(_ context.Context, store objstore.Store) { _, _ = w.importWith(source.Env{Store: store}, "t", nil) })
 			if shown := w.inTopic("t"); len(shown) != len(before) {
 				w.same("the topic after a kill", shown, w.rows("t"))
 			}
@@ -58,7 +60,7 @@ var contract = map[string]func(*world){
 			w.Must(err)
 		}
 		w.same("the topic", w.inTopic("t"), w.rows("t"))
-		w.Equal("the messages", len(w.log("t")), 18_000)
+		w.Equal("the messages", len(w.log("t")), 1500*rounds)
 	},
 	"a copy and a repair span cycles while the table changes": func(w *world) {
 		random := rand.New(rand.NewPCG(1, 2))

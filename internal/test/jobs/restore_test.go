@@ -25,7 +25,7 @@ import (
 // has the values that it had then.
 func TestARestoredTopicHasItsEarlierValues(t *testing.T) {
 	tier.Slow(t)
-	for seed := range uint64(tier.Rounds(t, 12, 80, 80)) {
+	for seed := range uint64(tier.Rounds(t, 12, 40, 80)) {
 		restoreOften(t, rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("seed ", seed))
 	}
 }

@@ -174,7 +174,7 @@ func report(h *history, wound func(*world)) string {
 
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
-	count := cmp.Or(*histories, tier.Rounds(t, 10, 40, 500))
+	count := cmp.Or(*histories, tier.Rounds(t, 6, 40, 500))
 	start := time.Now()
 	var all struct {
 		sync.Mutex

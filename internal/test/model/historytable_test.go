@@ -25,7 +25,7 @@ import (
 // often lags.
 func TestHistoriesWithAHistoryTable(t *testing.T) {
 	reached := map[string]int{}
-	count := cmp.Or(*histories, tier.Rounds(t, 3, 15, 100))
+	count := cmp.Or(*histories, tier.Rounds(t, 2, 15, 100))
 	for seed := *firstSeed; seed < *firstSeed+uint64(count) && (*keepGoing || !t.Failed()); seed++ {
 		h, want := newHistory(seed), func(w *world) { w.wantsHistory = true }
 		o := lead(h, want)

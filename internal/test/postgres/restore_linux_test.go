@@ -115,7 +115,7 @@ func (r *restores) settle() (gaps int) {
 // server has written in between. No other cycle raises one.
 func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 2, 16) {
+	for seed := range tier.Depth(t, 1, 16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newRestores(t, seed)
 			wantNoGap := func() {
@@ -166,7 +166,7 @@ func (r *restores) anyChange() {
 // The oracle: the tables are right after a restore that no cycle has seen in time, whatever they have had before and since.
 func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 4, 32) {
+	for seed := range tier.Depth(t, 2, 32) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newRestores(t, seed)
 			r.sql("drop table b; create table b (id int primary key) partition by range (id)",

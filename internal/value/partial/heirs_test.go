@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/internal/value/shred"
 )
@@ -59,7 +60,7 @@ func drawVersion(r *rand.Rand, names, oddOneIn int) []byte {
 func TestHeirsGetWhatMergingFromTheOldestVersionGives(t *testing.T) {
 	const count, versions = 6, 5
 	inColumns, inAll := 0, 0
-	for seed := range uint64(400) {
+	for seed := range uint64(tier.Rounds(t, 60, 400, 400)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		names, oddOneIn := []int{3, 3, 8, 8, 8, 8, 8, 8, 70, 1200}[r.IntN(10)], []int{8, 100, 100_000}[r.IntN(3)]
 		values := make([][][]byte, versions) // the newest first

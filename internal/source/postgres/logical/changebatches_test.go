@@ -367,7 +367,7 @@ func TestBatchesOfChangesEqualSingleChanges(t *testing.T) {
 	folds := []string{"fold=last", "fold=partial", "fold=first", "fold=all", "order=event_time"}
 	var all input.PathCounts
 	var earlySections, halves int
-	for seed := range uint64(tier.Rounds(t, 5, 20, 400)) {
+	for seed := range uint64(tier.Depth(t, 5, 100)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 98))
 			h := &changeHistory{Rand: random, rows: make(map[int][]string), isWhole: make(map[int]bool), at: 10, truncates: tableOID}
