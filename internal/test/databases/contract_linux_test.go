@@ -190,14 +190,19 @@ var contract = map[string]func(*world){
 	},
 }
 
-func keepsTheContract(t *testing.T, start func(*testing.T) *world) {
-	for _, name := range slices.Sorted(maps.Keys(contract)) {
+// beginEmpty runs each case with an empty table t.
+func beginEmpty(t *testing.T, start func(*testing.T) *world, cases map[string]func(*world)) {
+	for _, name := range slices.Sorted(maps.Keys(cases)) {
 		t.Run(name, func(t *testing.T) {
 			w := start(t)
 			w.sql("create table t (id int primary key, n int, s varchar(100))")
-			contract[name](w)
+			cases[name](w)
 		})
 	}
+}
+
+func keepsTheContract(t *testing.T, start func(*testing.T) *world) {
+	beginEmpty(t, start, contract)
 	sourcetest.Run(t, func(t *testing.T) sourcetest.System {
 		w := start(t)
 		w.sql("create table t (id varchar(10) primary key)")

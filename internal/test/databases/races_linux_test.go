@@ -143,5 +143,7 @@ var races = map[string]func(*world){
 }
 
 func TestWhatHappensBetweenTwoQueriesEndsInARightTable(t *testing.T) {
-	eachMySQL(t, func(t *testing.T, server *peers.MySQL) { goThrough(t, server, races) })
+	eachMySQL(t, func(t *testing.T, server *peers.MySQL) {
+		goThrough(t, func(t *testing.T) *world { return onMySQL(t, server) }, races)
+	})
 }

@@ -124,22 +124,26 @@ var events = map[string]event{
 
 func TestEachEventEndsInARightTable(t *testing.T) {
 	eachMySQL(t, func(t *testing.T, server *peers.MySQL) {
-		for _, name := range slices.Sorted(maps.Keys(events)) {
-			e := events[name]
-			if e.only != "" && (e.only == "mariadb") != (server.Release == peers.MariaDB) {
-				continue
-			}
-			t.Run(name, func(t *testing.T) { onMySQL(t, server).goesThrough(e) })
-		}
-		goThrough(t, server, situations)
+		start := func(t *testing.T) *world { return onMySQL(t, server) }
+		goThroughEvents(t, start, server.Release)
+		goThrough(t, start, situations)
 	})
 }
 
+// goThroughEvents runs those that a release has.
+func goThroughEvents(t *testing.T, start func(*testing.T) *world, release string) {
+	for _, name := range slices.Sorted(maps.Keys(events)) {
+		if e := events[name]; e.only == "" || (e.only == "mariadb") == (release == peers.MariaDB) {
+			t.Run(name, func(t *testing.T) { start(t).goesThrough(e) })
+		}
+	}
+}
+
 // goThrough runs each case with the table t, which has the rows 1 to 3.
-func goThrough(t *testing.T, server *peers.MySQL, cases map[string]func(*world)) {
+func goThrough(t *testing.T, start func(*testing.T) *world, cases map[string]func(*world)) {
 	for _, name := range slices.Sorted(maps.Keys(cases)) {
 		t.Run(name, func(t *testing.T) {
-			w := onMySQL(t, server)
+			w := start(t)
 			w.sql("create table t (id int primary key, n int, s varchar(100))", insert("t", 1, 3, "%[1]d, 'a'"))
 			cases[name](w)
 		})

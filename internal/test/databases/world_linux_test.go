@@ -22,6 +22,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tape"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -53,10 +54,12 @@ type world struct {
 
 	server  *peers.MySQL // nil for Postgres
 	session *peers.Session
+	tape    *tape.Tape // records or replays the statements of the session, unless it is nil
 }
 
-func onMySQL(t *testing.T, server *peers.MySQL) *world {
-	session := server.Create(t)
+func onMySQL(t *testing.T, server *peers.MySQL) *world { return inSession(t, server, server.Create(t)) }
+
+func inSession(t *testing.T, server *peers.MySQL, session *peers.Session) *world {
 	w := &world{World: pipelinetest.NewWorld(t, ""), server: server, session: session, prefix: session.Database + "."}
 	w.options = []string{"from=" + server.Address(session.Database)}
 	w.sql = func(statements ...string) {
@@ -70,9 +73,16 @@ func onMySQL(t *testing.T, server *peers.MySQL) *world {
 
 func (w *world) query(sql string) []map[string]string {
 	w.Helper()
-	rows, err := w.session.Query(sql)
-	w.Must(err)
-	return rows
+	run := func() []map[string]string {
+		w.Helper()
+		rows, err := w.session.Query(sql)
+		w.Must(err)
+		return rows
+	}
+	if w.tape == nil {
+		return run()
+	}
+	return tape.Step(w.tape, sql, run)
 }
 
 func (w *world) isMariaDB() bool { return w.server.Release == peers.MariaDB }
@@ -80,10 +90,14 @@ func (w *world) isMariaDB() bool { return w.server.Release == peers.MariaDB }
 func onPostgres(t *testing.T, server *peers.Database, option string) *world {
 	db := server.Create(t)
 	db.Query("create publication lake for all tables")
-	w := &world{World: pipelinetest.NewWorld(t, ""), options: []string{"from=" + db.Address(), option}, prefix: "public."}
-	w.sql = func(statements ...string) { db.Query(strings.Join(statements, "; ")) }
+	return atPostgres(t, db.Address(), option, db.Query)
+}
+
+func atPostgres(t *testing.T, address, option string, query func(sql string) []string) *world {
+	w := &world{World: pipelinetest.NewWorld(t, ""), options: []string{"from=" + address, option}, prefix: "public."}
+	w.sql = func(statements ...string) { query(strings.Join(statements, "; ")) }
 	w.rows = func(table string) []string {
-		return w.parsed(slices.DeleteFunc(db.Query("select to_json(t) from "+table+" t"), func(row string) bool { return row == "" }))
+		return w.parsed(slices.DeleteFunc(query("select to_json(t) from "+table+" t"), func(row string) bool { return row == "" }))
 	}
 	w.reads("")
 	return w
