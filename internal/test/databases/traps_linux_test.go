@@ -125,13 +125,13 @@ var events = map[string]event{
 func TestEachEventEndsInARightTable(t *testing.T) {
 	eachMySQL(t, func(t *testing.T, server *peers.MySQL) {
 		start := func(t *testing.T) *world { return onMySQL(t, server) }
-		goThroughEvents(t, start, server.Release)
+		goThroughEvents(t, start, events, server.Release)
 		goThrough(t, start, situations)
 	})
 }
 
 // goThroughEvents runs those that a release has.
-func goThroughEvents(t *testing.T, start func(*testing.T) *world, release string) {
+func goThroughEvents(t *testing.T, start func(*testing.T) *world, events map[string]event, release string) {
 	for _, name := range slices.Sorted(maps.Keys(events)) {
 		if e := events[name]; e.only == "" || (e.only == "mariadb") == (release == peers.MariaDB) {
 			t.Run(name, func(t *testing.T) { start(t).goesThrough(e) })

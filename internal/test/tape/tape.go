@@ -16,6 +16,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
@@ -38,8 +39,11 @@ func Open(t *testing.T, name string) *File {
 	t.Helper()
 	f := &File{replies: make(map[string][]byte)}
 	if IsRecording() {
+		if strings.Contains(flag.Lookup("test.run").Value.String(), "/") || flag.Lookup("test.skip").Value.String() != "" {
+			t.Fatal("a recording replaces the whole file, so it must run all subtests")
+		}
 		t.Cleanup(func() {
-			if !t.Failed() {
+			if !t.Failed() && !t.Skipped() {
 				must(t, f.write(name))
 			}
 		})
