@@ -17,7 +17,6 @@ import (
 // end the topic has each message once, in the order of its producer. The versions that the
 // processes have printed are consistent with one sequence of commits.
 func TestACrowdLosesNothing(t *testing.T) {
-	tier.Slow(t)
 	const ingesters, compactors, rounds, perRound = 8, 2, 2, 50
 	store := "folder"
 	if tier.IsSecond(t) {

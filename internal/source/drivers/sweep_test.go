@@ -173,7 +173,7 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
 	t.Parallel()
 	accepted := 0
-	for seed := range uint64(tier.Rounds(t, 3, 6, 90)) {
+	for seed := range uint64(tier.Rounds(t, 6, 9, 90)) {
 		inDMS(t, func(f *folder) {
 			f.env.Topics.NodeBytes = 2 << 10
 			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(seed, 0)), listed: make(map[string]string), removed: make(map[string]string)}

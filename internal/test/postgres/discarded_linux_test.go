@@ -126,7 +126,7 @@ func (d *discards) hasDiscardedValue() bool {
 // the database, and one repair is enough.
 func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 3, 48) {
+	for seed := range tier.Depth(t, 6, 48) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			fold := []string{"last", "all"}[seed%2]

@@ -115,7 +115,7 @@ func (r *restores) settle() (gaps int) {
 // server has written in between. No other cycle raises one.
 func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 1, 16) {
+	for seed := range tier.Depth(t, 2, 16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newRestores(t, seed)
 			wantNoGap := func() {
