@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/topic/reconcile"
@@ -191,7 +192,28 @@ func (w *Writer) sortStored(ctx context.Context, stored Stored, side *reconcile.
 			return err
 		}
 	}
+	return w.checkNotOvertaken(ctx)
+}
+
+// checkNotOvertaken returns ingest.ErrSourceMoved if another import has committed, as the next commit would. The stored rows may then be
+// newer than the scan, and a doubt about their differences would outlive this try.
+func (w *Writer) checkNotOvertaken(ctx context.Context) error {
+	latest, err := w.Run.Topic().Latest(ctx)
+	if err != nil {
+		return err
+	}
+	if turnOf(latest) != turnOf(w.Run.Version()) {
+		return ingest.ErrSourceMoved
+	}
 	return nil
+}
+
+// turnOf returns 0 for a version without the cursor of a database.
+func turnOf(m *manifest.Manifest) int64 {
+	if cursor := m.Database(); cursor != nil {
+		return cursor.Turn
+	}
+	return 0
 }
 
 // StoredRows yields the rows of a topic in the order of their identities.

@@ -3,6 +3,7 @@ package databases_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
 
 // before lets the source read through a proxy, which runs an event before it passes on a query with a text, until the event reports true.
@@ -118,6 +120,29 @@ var races = map[string]func(*world){
 		}
 		w.Sync("")
 		w.Must(<-committed)
+		w.syncs("t")
+	},
+	"a comparison does not take the rows of a later cycle for a gap": func(w *world) {
+		w.reads("history: true")
+		w.sql("create table u (id int primary key)")
+		w.Sync("")
+		for at, isReached := int64(1), true; isReached; at++ {
+			w.sql("update t set n = n + 1 where id = 1", "xa start 'x'", fmt.Sprint("insert into u values (", at, ")"), "xa end 'x'", "xa prepare 'x'", "xa commit 'x'")
+			var lists atomic.Int64
+			overtaken := fault.New(w.Store, func(op fault.Op) fault.Fault {
+				if op.Verb == fault.List && lists.Add(1) == at {
+					w.sql("update t set n = n + 1 where id = 2")
+					if _, err := w.importWith(source.Env{}, "t", nil); err != nil && !errors.Is(err, manifest.ErrConflict) { // a commit may be under way
+						w.Error(err)
+					}
+				}
+				return fault.None
+			})
+			w.SyncWith(pipeline.Env{Store: overtaken, Only: "t"}, "")
+			w.DoubtsOf("t")
+			isReached = lists.Load() >= at
+			w.Equal("the cycle has listed anything", lists.Load() > 0, true)
+		}
 		w.syncs("t")
 	},
 	"a resync does not undo a cycle, whatever the clock says": func(w *world) {
