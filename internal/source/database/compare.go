@@ -192,17 +192,17 @@ func (w *Writer) sortStored(ctx context.Context, stored Stored, side *reconcile.
 			return err
 		}
 	}
-	return w.checkNotOvertaken(ctx)
+	return w.CheckNotOvertaken(ctx)
 }
 
-// checkNotOvertaken returns ingest.ErrSourceMoved if another import has committed, as the next commit would. The stored rows may then be
-// newer than the scan, and a doubt about their differences would outlive this try.
-func (w *Writer) checkNotOvertaken(ctx context.Context) error {
+// CheckNotOvertaken belongs after each reading of the stored rows. It returns ingest.ErrSourceMoved if another import or an erasure has
+// committed during this try. The rows may then be newer than the try knows, and a doubt about them would outlive it.
+func (w *Writer) CheckNotOvertaken(ctx context.Context) error {
 	latest, err := w.Run.Topic().Latest(ctx)
 	if err != nil {
 		return err
 	}
-	if turnOf(latest) != turnOf(w.Run.Version()) {
+	if turnOf(latest) != turnOf(w.Run.Version()) || latest.ErasedIn != w.Start.ErasedIn {
 		return ingest.ErrSourceMoved
 	}
 	return nil

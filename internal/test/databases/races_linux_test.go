@@ -2,6 +2,7 @@ package databases_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -123,27 +124,16 @@ var races = map[string]func(*world){
 		w.syncs("t")
 	},
 	"a comparison does not take the rows of a later cycle for a gap": func(w *world) {
-		w.reads("history: true")
-		w.sql("create table u (id int primary key)")
-		w.Sync("")
-		for at, isReached := int64(1), true; isReached; at++ {
-			w.sql("update t set n = n + 1 where id = 1", "xa start 'x'", fmt.Sprint("insert into u values (", at, ")"), "xa end 'x'", "xa prepare 'x'", "xa commit 'x'")
-			var lists atomic.Int64
-			overtaken := fault.New(w.Store, func(op fault.Op) fault.Fault {
-				if op.Verb == fault.List && lists.Add(1) == at {
-					w.sql("update t set n = n + 1 where id = 2")
-					if _, err := w.importWith(source.Env{}, "t", nil); err != nil && !errors.Is(err, manifest.ErrConflict) { // a commit may be under way
-						w.Error(err)
-					}
-				}
-				return fault.None
-			})
-			w.SyncWith(pipeline.Env{Store: overtaken, Only: "t"}, "")
-			w.DoubtsOf("t")
-			isReached = lists.Load() >= at
-			w.Equal("the cycle has listed anything", lists.Load() > 0, true)
-		}
+		w.overtakeComparisons(func(id int) {
+			w.sql(fmt.Sprint("update t set n = 7 where id = ", id))
+			if _, err := w.importWith(source.Env{}, "t", nil); !errors.Is(err, manifest.ErrConflict) { // a commit may be under way
+				w.Must(err)
+			}
+		})
 		w.syncs("t")
+	},
+	"nor a row that is erased meanwhile": func(w *world) {
+		w.overtakeComparisons(func(id int) { w.erase("t", fmt.Sprint(id)) })
 	},
 	"a resync does not undo a cycle, whatever the clock says": func(w *world) {
 		w.sql("set global init_connect = 'set timestamp = unix_timestamp() + 3600'")
@@ -165,6 +155,48 @@ var races = map[string]func(*world){
 		w.SyncWith(pipeline.Env{Resync: "t"}, "")
 		w.Equal("the messages", len(w.log("t")), 6)
 	},
+}
+
+// overtakeComparisons runs cycles in which an XA COMMIT makes t suspect, although its log lacks nothing. Each cycle stops before another
+// one of its listings, while overtake does something to a stored row. None may raise a doubt.
+func (w *world) overtakeComparisons(overtake func(id int)) {
+	w.reads("history: true")
+	w.sql("create table u (id int primary key)", insert("t", 4, 60, "0, ''"))
+	w.Sync("")
+	comparisons := 0
+	for at, isReached := 1, true; isReached; at++ {
+		w.sql("xa start 'x'", fmt.Sprint("insert into u values (", at, ")"), "xa end 'x'", "xa prepare 'x'", "xa commit 'x'")
+		var lists atomic.Int64
+		hasStopped, hasEnded := make(chan struct{}), make(chan struct{})
+		stopped, resume := context.WithCancel(w.Context())
+		store := fault.New(w.Store, func(op fault.Op) fault.Fault {
+			if op.Verb == fault.List && lists.Add(1) == int64(at) {
+				close(hasStopped)
+				<-stopped.Done()
+			}
+			return fault.None
+		})
+		var report pipeline.Report
+		var err error
+		go func() {
+			defer close(hasEnded)
+			report, err = w.Try(w.Context(), pipeline.Env{Store: store, Only: "t"})
+		}()
+		select {
+		case <-hasStopped:
+			overtake(at)
+		case <-hasEnded:
+			isReached = false
+		}
+		resume()
+		<-hasEnded
+		w.Must(errors.Join(append(report.Errors(), err)...))
+		w.DoubtsOf("t")
+		if isReached && report.Results[0].Repair != "" {
+			comparisons++
+		}
+	}
+	w.Equal("some cycles have compared the table", comparisons > 0, true)
 }
 
 func TestWhatHappensBetweenTwoQueriesEndsInARightTable(t *testing.T) {

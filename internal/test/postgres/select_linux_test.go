@@ -114,7 +114,7 @@ func TestSelectSurvivesWhatOvertakesItsSnapshot(t *testing.T) {
 			d.sql("create view v as select * from t")
 			d.read("history: true, " + keys)
 			d.Sync("")
-			for n, isReached := int64(0), true; isReached && n < 14; n++ {
+			for n, isReached := int64(0), true; isReached && n < 16; n++ {
 				d.sql("update t set n = n + 1 where id = 1")
 				var report pipeline.Report
 				report, isReached = d.syncAround(n, func() { overtake(d) })

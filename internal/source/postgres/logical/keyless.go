@@ -54,13 +54,13 @@ func (r *importer) findTwins(ctx context.Context) (twins, error) {
 			isDeleted[string(m.Key)] = m.Kind != segments.KindMessage
 		}
 		if len(isDeleted) > 2*maxTwins {
-			return twins{}, nil
+			return twins{}, r.CheckNotOvertaken(ctx)
 		}
 	}
 	for digest, keys := range found {
 		found[digest] = slices.DeleteFunc(keys, func(key string) bool { return isDeleted[key] })
 	}
-	return found, nil
+	return found, r.CheckNotOvertaken(ctx)
 }
 
 // addKeyless adds an insert, an update or a delete. An update is a delete and an insert.
