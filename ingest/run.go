@@ -193,6 +193,7 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 		s.Format.Partial, s.Format.KeysAsWritten = fold.Of(m.Settings).Merges(), s.Format.KeysAsWritten || m.Upgraded
 		s.Format.EmptyDeletes, s.Format.AcceptUnsent = m.Settings.EmptyIsTombstone, true
 		s.Format.IsForEventTable = s.Format.IsForEventTable || fold.Of(m.Settings).KeepsAll()
+		s.Format.IsForEventOrder = m.Settings.EventTimeOrder
 		if s.Format.Partial {
 			types, err := m.DeclaredTypes(ctx)
 			if err != nil {

@@ -64,6 +64,7 @@ type Append struct {
 	Snapshots []SnapshotStep
 
 	StreamTimes StreamTimes // of the rows; they are joined with those of the topic
+	StreamStart StreamStart // of the rows; it is not stored, and only a backfill needs it
 
 	LostValues LostValues // is applied after Snapshots
 
@@ -89,7 +90,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && !e.hasDatabase() && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes && e.PlansBackfill+e.CommitsBackfill == "" {
+	if len(e.Segments) == 0 && e.StreamTimes == (StreamTimes{}) && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && !e.hasDatabase() && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes && e.PlansBackfill+e.CommitsBackfill == "" {
 		return broken("an append without segments")
 	}
 	if err := e.followBackfill(m); err != nil {

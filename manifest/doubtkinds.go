@@ -11,36 +11,36 @@ type DoubtKind string
 
 // The kinds of doubts.
 const (
-	DoubtBeginning       DoubtKind = "missing_beginning" // the source had lost its first records before they were read
-	DoubtMissedRecords   DoubtKind = "missed_records"    // the source may have removed later records before they were read
-	DoubtLostValue       DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
-	DoubtLateFile        DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
-	DoubtOlderRow        DoubtKind = "older_row"         // a row has replaced one with a newer event time
-	DoubtFold            DoubtKind = "changed_fold"      // rows were compacted under another fold or order
-	DoubtUntimed         DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
-	DoubtInput           DoubtKind = "unsure_input"      // an input may have been misread
-	DoubtRejects         DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
-	DoubtOtherSource     DoubtKind = "other_source"      // the topic was filled from two sources
-	DoubtResync          DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
-	DoubtLaterTime       DoubtKind = "later_time"        // rows keep a later event time than their source has for them
-	DoubtReusedColumn    DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
-	DoubtRestored        DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
-	DoubtDeleteColumn    DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
-	DoubtFileOrder       DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
-	DoubtErasedRows      DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
-	DoubtLogGap          DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
-	DoubtUnerased        DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
-	DoubtChanges         DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
-	DoubtRemovedFile     DoubtKind = "removed_file"      // a file was removed before all its rows were imported
-	DoubtRemovedSetting  DoubtKind = "removed_setting"   // a setting has left the sync file, and the topic still has its value
-	DoubtOtherColumns    DoubtKind = "other_columns"     // a file seems to be of another table
-	DoubtWrongTable      DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
-	DoubtWrongRows       DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
-	DoubtLostUpdate      DoubtKind = "lost_update"       // an update of MongoDB had no document, and its key has had no later message
-	DoubtEmptiedFolder   DoubtKind = "emptied_folder"    // all files of AWS DMS were removed at once, as after a TRUNCATE
-	DoubtMixedSchemas    DoubtKind = "mixed_schemas"     // stored rows could not follow a change of their Avro schema
-	DoubtSnapshotOverlap DoubtKind = "snapshot_overlap"  // a change was sent after a snapshot row, and has lost to it by its event time
-	DoubtLostColumn      DoubtKind = "lost_column"       // a column has gone or was renamed. The rows are right, so the topic is not suspect
+	DoubtBeginning      DoubtKind = "missing_beginning" // the source had lost its first records before they were read
+	DoubtMissedRecords  DoubtKind = "missed_records"    // the source may have removed later records before they were read
+	DoubtLostValue      DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
+	DoubtLateFile       DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
+	DoubtOlderRow       DoubtKind = "older_row"         // a row has replaced one with a newer event time
+	DoubtFold           DoubtKind = "changed_fold"      // rows were compacted under another fold or order
+	DoubtUntimed        DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
+	DoubtInput          DoubtKind = "unsure_input"      // an input may have been misread
+	DoubtRejects        DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
+	DoubtOtherSource    DoubtKind = "other_source"      // the topic was filled from two sources
+	DoubtResync         DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
+	DoubtLaterTime      DoubtKind = "later_time"        // rows keep a later event time than their source has for them
+	DoubtReusedColumn   DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
+	DoubtRestored       DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
+	DoubtDeleteColumn   DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
+	DoubtFileOrder      DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
+	DoubtErasedRows     DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
+	DoubtLogGap         DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
+	DoubtUnerased       DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
+	DoubtChanges        DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
+	DoubtRemovedFile    DoubtKind = "removed_file"      // a file was removed before all its rows were imported
+	DoubtRemovedSetting DoubtKind = "removed_setting"   // a setting has left the sync file, and the topic still has its value
+	DoubtOtherColumns   DoubtKind = "other_columns"     // a file seems to be of another table
+	DoubtWrongTable     DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
+	DoubtWrongRows      DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
+	DoubtLostUpdate     DoubtKind = "lost_update"       // an update of MongoDB had no document, and its key has had no later message
+	DoubtEmptiedFolder  DoubtKind = "emptied_folder"    // all files of AWS DMS were removed at once, as after a TRUNCATE
+	DoubtMixedSchemas   DoubtKind = "mixed_schemas"     // stored rows could not follow a change of their Avro schema
+	DoubtMisleadingTime DoubtKind = "misleading_time"   // event times have chosen a change event, although another one seems to be newer
+	DoubtLostColumn     DoubtKind = "lost_column"       // a column has gone or was renamed. The rows are right, so the topic is not suspect
 )
 
 // doubtRule is all that the program knows of a kind of doubt.
@@ -161,11 +161,12 @@ var doubtRules = []doubtRule{
 	{DoubtMixedSchemas, ofLog, []settles{by(jobreport.Resync)}, nil,
 		"let the source send the older rows again, or adapt your queries to them; then run `compact acknowledge TOPIC mixed_schemas`"},
 
-	// The log has all changes. A resync under the same order raises it again.
-	{DoubtSnapshotOverlap, ofRows, []settles{by(jobreport.Resync), byRebuildInPositionOrder}, rebuildInPositionOrder,
-		"only if no event or file has come late or twice, as in a Kafka topic, run `compact set TOPIC order=position` and `compact repair TOPIC`; " +
+	// The log has all changes. A resync under the same order raises it again, unless a late file was the cause.
+	{DoubtMisleadingTime, ofRows, []settles{by(jobreport.Resync), byRebuildInPositionOrder}, rebuildInPositionOrder,
+		"if a file has come late or twice, run `compact sync FILE --resync TOPIC`. " +
+			"Only if no event or file has, as in a Kafka topic, run `compact set TOPIC order=position` and `compact repair TOPIC`; " +
 			"if the sync file sets order, change it there too. Otherwise take a new snapshot while the table is idle, which corrects all rows " +
-			"except those whose delete has lost; then run `compact acknowledge TOPIC snapshot_overlap`"},
+			"except those whose delete has lost; then run `compact acknowledge TOPIC misleading_time`"},
 
 	{DoubtLostColumn, ofQueries, nil, nil, "check the queries that use the column, then run `compact acknowledge TOPIC lost_column`"},
 }

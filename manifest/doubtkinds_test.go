@@ -36,7 +36,7 @@ func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
 		DoubtFileOrder: resync, DoubtErasedRows: "", DoubtLogGap: "resync!fold=all same-log!fold=all", DoubtUnerased: "", DoubtChanges: "",
 		DoubtOtherColumns: resync, DoubtRemovedFile: "", DoubtRemovedSetting: "", DoubtWrongTable: "", DoubtWrongRows: resync + "comparison audit",
 		DoubtLostUpdate: resync + "snapshot", DoubtEmptiedFolder: resync + "export", DoubtMixedSchemas: resync,
-		DoubtSnapshotOverlap: resync + "rebuild!order=event_time", DoubtLostColumn: "", "of_a_later_release": "",
+		DoubtMisleadingTime: resync + "rebuild!order=event_time", DoubtLostColumn: "", "of_a_later_release": "",
 	}
 	check := func(d Doubt, repairers string) {
 		for _, rule := range rules {

@@ -75,6 +75,7 @@ var features = []feature{
 	foldAll,
 	zonelessTimes,
 	replayBase,
+	orderingIDs,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

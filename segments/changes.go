@@ -12,6 +12,9 @@ import (
 
 // ChangeID identifies a change of a database. A connector that sends the change again repeats its id, and the delete and
 // the insert of a primary key update share one. The zero value is no id, as for the rows of a snapshot.
+//
+// In a topic with order=event_time, events without an LSN of Postgres have a negative one. Such an id only helps the import to order
+// them. It is not unique, and Compare means nothing for it.
 type ChangeID struct {
 	Time Millis // of the commit
 	LSN  int64  // the position in the log of the database; never 0

@@ -24,9 +24,9 @@ type envelopeTexts struct {
 	types     *declared.Type
 	signature []byte // see schema.Selection
 
-	op                  string
-	snapshot, connector jsontext.Value
-	table               *table
+	op                        string
+	snapshot, connector, file jsontext.Value
+	table                     *table
 }
 
 // The paths of avroEvents.rows. Those of the texts follow.
@@ -50,6 +50,9 @@ func newAvroEvents(s *Settings) *avroEvents {
 		avroBefore: {"before"}, avroAfter: {"after"}, avroMade: {"ts_ms"}, avroMadeNanos: {"ts_ns"}, avroChanged: {"source", "ts_ms"},
 		avroMicros: {"source", "ts_us"}, avroNanos: {"source", "ts_ns"}, avroLSN: {"source", "lsn"}, avroPos: {"source", "pos"},
 		{"op"}, {"source", "snapshot"}, {"source", "connector"}, {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
+	}
+	if s.IsForEventOrder {
+		a.rows.Paths = append(a.rows.Paths, []string{"source", "file"})
 	}
 	if s.Key == "" { // only a key is taken from the old row, and no field has this name
 		a.rows.Paths[avroBefore] = []string{""}
@@ -75,6 +78,7 @@ func (a *avroEvents) parse(p *eventParser, reader *schema.Reader, value []byte) 
 		return decoded.Types, decoded.IsRevised, true
 	}
 	e.Op, e.Source.Snapshot, e.Source.Connector, e.table = texts.op, texts.snapshot, texts.connector, texts.table
+	e.Source.File = texts.file
 	e.Before, e.After = a.rows.Values[avroBefore], a.rows.Values[avroAfter]
 	a.setTimes()
 	hasRow := len(e.After) > 0 && e.After[0] != 'n'
@@ -99,6 +103,7 @@ func (a *avroEvents) remember(types *declared.Type, e *event) {
 	a.known = append(a.known, envelopeTexts{
 		types: types, signature: bytes.Clone(a.rows.Signature),
 		op: e.Op, snapshot: bytes.Clone(e.Source.Snapshot), connector: bytes.Clone(e.Source.Connector), table: e.table,
+		file: bytes.Clone(e.Source.File),
 	})
 }
 

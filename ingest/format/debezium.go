@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/value/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
@@ -26,10 +27,11 @@ import (
 // The first two steps need no other record, so they can run on any goroutine.
 type eventDecoder struct {
 	eventParser
-	keyColumns []mapping.Path // for events that have no key
-	keyMaker   *mapping.KeyMaker
-	mayLack    bool // a row may lack the columns that were not sent
-	isPartial  bool // see Settings.Partial
+	keyColumns      []mapping.Path // for events that have no key
+	keyMaker        *mapping.KeyMaker
+	mayLack         bool // a row may lack the columns that were not sent
+	isPartial       bool // see Settings.Partial
+	isForEventOrder bool // see Settings.IsForEventOrder
 
 	newKey, oldKey []byte // memory for keys that are taken from rows
 }
@@ -43,6 +45,7 @@ type change struct {
 
 	omission   *Omission // nil unless the row lacks columns that the database has not sent
 	wasRefused bool      // see Record.WasRefused
+	binlogFile int64     // the number of the file, if the message has an ordering id; else 0
 
 	// These fields are also set for an event that is refused, as far as it was understood.
 	wrapper      *wrapper        // has the schema of the value; may be nil
@@ -69,6 +72,7 @@ const (
 func newEventDecoder(s *Settings) *eventDecoder {
 	columns, _ := mapping.ParseKey(s.Key) // settings are valid
 	d := &eventDecoder{keyColumns: columns, keyMaker: mapping.NewKeyMaker(columns, !s.NoNullKeys), mayLack: s.AcceptUnsent || s.Partial, isPartial: s.Partial}
+	d.isForEventOrder = s.IsForEventOrder
 	d.init(s)
 	return d
 }
@@ -110,6 +114,7 @@ func (d *eventDecoder) interpretAt(c *change, times *eventTimes) error {
 	if isOfPostgres {
 		c.identify(e.Op, times.lsn)
 	}
+	d.addOrderingID(c, e.Op, e.Source.File, times.pos)
 	switch e.Op {
 	case "c", "r", "u":
 		if !isNull(e.After) {
@@ -151,6 +156,35 @@ func (c *change) identify(op string, lsn int64) {
 	}
 }
 
+// addOrderingID gives an id to a message that identify has left without one, if its topic needs that; see record.BinlogLSN.
+func (d *eventDecoder) addOrderingID(c *change, op string, file jsontext.Value, offset int64) {
+	if !d.isForEventOrder || c.message.Change.LSN != 0 {
+		return
+	}
+	c.message.Change = segments.ChangeID{Time: c.changedAt, LSN: record.SnapshotLSN}
+	if c.event == StreamedEvent || op == "t" {
+		c.binlogFile = binlogNumber(file)
+		c.message.Change.LSN = record.BinlogLSN(c.binlogFile, offset)
+	}
+}
+
+// binlogNumber returns 12 for the JSON string "mysql-bin.000012", and 0 for what is no such name.
+func binlogNumber(file jsontext.Value) (number int64) {
+	const mostDigits = 10
+	name, isString := bytes.CutSuffix(file, []byte(`"`))
+	dot := bytes.LastIndexByte(name, '.')
+	if !isString || dot < 0 || len(name)-dot-1 > mostDigits {
+		return 0
+	}
+	for _, digit := range name[dot+1:] {
+		if digit < '0' || digit > '9' {
+			return 0
+		}
+		number = 10*number + int64(digit-'0')
+	}
+	return number
+}
+
 // tombstone decodes a null value, which deletes its key. In a table without a primary key, a null without a key
 // follows each delete and says nothing more.
 func (d *eventDecoder) tombstone(c *change) error {
@@ -178,6 +212,7 @@ func (d *eventDecoder) unwrappedRow(c *change, times *eventTimes) error {
 	c.event = eventKindOf(op, added.Snapshot)
 	c.setTimes(times)
 	c.identify(op, times.lsn)
+	d.addOrderingID(c, op, nil, 0)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)
 	}

@@ -200,7 +200,7 @@ func (t *eventChunk) findHeaders(d *mapping.Draft) bool {
 			if h.LSNs == nil {
 				h.LSNs, h.ChangeTimes = make([]int64, count), make([]int64, count)
 			}
-			h.LSNs[row], h.ChangeTimes[row] = n[lsnNumber], max(millis, 0)
+			h.LSNs[row], h.ChangeTimes[row] = g.lsnOf(&n), max(millis, 0)
 		}
 	}
 	return true
@@ -270,7 +270,7 @@ func (t *eventChunk) keys(table *mapping.Table) *mapping.KeyColumn {
 // rememberLastDelete sets t.remembered; see events.noteDelete. It reports false if that event is unusual.
 func (t *eventChunk) rememberLastDelete() bool {
 	t.remembered = slices.Clone(t.groups)
-	isNoted := func(g *eventGroup) bool { return g.row == nil && !g.isNull && g.message.Change.LSN == 0 }
+	isNoted := func(g *eventGroup) bool { return g.row == nil && !g.isNull && g.message.Change.LSN <= 0 }
 	if !slices.ContainsFunc(t.groups, isNoted) {
 		return true
 	}

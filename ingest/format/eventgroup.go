@@ -35,6 +35,7 @@ const (
 	microsNumber
 	nanosNumber
 	lsnNumber
+	posNumber
 	eventNumbers
 )
 
@@ -47,17 +48,17 @@ type envelopePaths struct {
 var (
 	wholeEvents = envelopePaths{
 		deciding: [][]string{
-			{"op"}, {"before"}, {"after"}, {"source"}, {"source", "snapshot"}, {"source", "connector"},
+			{"op"}, {"before"}, {"after"}, {"source"}, {"source", "snapshot"}, {"source", "connector"}, {"source", "file"},
 			{"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
 		},
 		numbers: [...][][]string{
 			publishNumber: {{"ts_ms"}}, millisNumber: {{"source", "ts_ms"}}, microsNumber: {{"source", "ts_us"}},
-			nanosNumber: {{"source", "ts_ns"}}, lsnNumber: {{"source", "lsn"}},
+			nanosNumber: {{"source", "ts_ns"}}, lsnNumber: {{"source", "lsn"}}, posNumber: {{"source", "pos"}},
 		},
 	}
 	unwrappedEvents = envelopePaths{
 		deciding: [][]string{{"__deleted"}, {"__op"}, {"__source_snapshot"}, {"__table"}, {"__source_table"}},
-		numbers: [...][][]string{
+		numbers: [eventNumbers][][]string{
 			publishNumber: {{"__ts_ms"}}, millisNumber: {{"__source_ts_ms"}}, microsNumber: {{"__source_ts_us"}},
 			nanosNumber: {{"__source_ts_ns"}}, lsnNumber: {{"__source_lsn"}, {"__lsn"}},
 		},
@@ -193,8 +194,13 @@ func (t *eventChunk) sample(row int, o *shred.Outline) (*eventGroup, record.Reas
 			}
 		}
 	}
-	if lsn := g.numbers[lsnNumber]; lsn != nil && !lsn.Is(shred.Number) && !lsn.Is(shred.JSON) {
-		g.numbers[lsnNumber] = nil // only numbers are change ids
+	for _, i := range [...]int{lsnNumber, posNumber} {
+		if leaf := g.numbers[i]; leaf != nil && !leaf.Is(shred.Number) && !leaf.Is(shred.JSON) {
+			g.numbers[i] = nil // only numbers are change ids
+		}
+	}
+	if g.binlogFile == 0 {
+		g.numbers[posNumber] = nil
 	}
 
 	var rowPath mapping.Path
@@ -228,6 +234,18 @@ func (t *eventChunk) sample(row int, o *shred.Outline) (*eventGroup, record.Reas
 		}
 	}
 	return g, ""
+}
+
+// lsnOf returns the LSN in the change id of a row that has some numbers. The sample has an id.
+func (g *eventGroup) lsnOf(numbers *[eventNumbers]int64) int64 {
+	switch lsn := g.message.Change.LSN; {
+	case lsn > 0:
+		return numbers[lsnNumber]
+	case g.binlogFile != 0:
+		return record.BinlogLSN(g.binlogFile, numbers[posNumber])
+	default:
+		return lsn
+	}
 }
 
 // isIn reports whether a draft has the message of the sample.

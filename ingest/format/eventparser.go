@@ -60,8 +60,9 @@ type envelope struct {
 	Time   *segments.Millis `json:"ts_ms"`
 	Nanos  jsontext.Value   `json:"ts_ns"`
 	Source struct {
-		LSN       jsontext.Value   `json:"lsn"` // of Postgres
-		Pos       jsontext.Value   `json:"pos"` // of MySQL
+		LSN       jsontext.Value   `json:"lsn"`  // of Postgres
+		Pos       jsontext.Value   `json:"pos"`  // of MySQL
+		File      jsontext.Value   `json:"file"` // likewise
 		Time      *segments.Millis `json:"ts_ms"`
 		Micros    jsontext.Value   `json:"ts_us"`
 		Nanos     jsontext.Value   `json:"ts_ns"`

@@ -149,7 +149,7 @@ func (f *events) eventOf(c *change) EventKind {
 
 // isDeleteByPlace reports whether a change is a delete that has a log position but no change id.
 func (c *change) isDeleteByPlace() bool {
-	return c.message.Value == nil && c.order[1] != 0 && c.message.Change == (segments.ChangeID{})
+	return c.message.Value == nil && c.order[1] != 0 && record.UniqueID(&c.message) == (segments.ChangeID{})
 }
 
 func (f *events) noteDelete(c *change) {

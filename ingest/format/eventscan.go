@@ -22,6 +22,7 @@ const (
 	eventSourceNanos
 	eventLSN
 	eventPos
+	eventFile
 	eventSnapshot
 	eventConnector
 	eventTable  // and three more, in the order of table
@@ -68,6 +69,7 @@ func valuePaths(s *Settings) [][]string {
 		eventOp: {"op"}, eventAfter: {"after"}, eventTime: {"ts_ms"}, eventNanos: {"ts_ns"},
 		eventSourceTime: {"source", "ts_ms"}, eventLSN: {"source", "lsn"}, eventPos: {"source", "pos"}, eventSnapshot: {"source", "snapshot"},
 		eventSourceMicros: {"source", "ts_us"}, eventSourceNanos: {"source", "ts_ns"}, eventConnector: {"source", "connector"},
+		eventFile:  {"source", "file"},
 		eventTable: {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
 		eventBefore: {"before"},
 	}
@@ -158,7 +160,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 	e.Time, e.Source.Time = times[0], times[1]
 	e.Source.Micros, e.Source.Nanos = v[eventSourceMicros], v[eventSourceNanos]
 	e.Nanos, e.Source.LSN, e.Source.Pos = v[eventNanos], v[eventLSN], v[eventPos]
-	e.Source.Snapshot, e.Source.Connector = v[eventSnapshot], v[eventConnector]
+	e.Source.Snapshot, e.Source.Connector, e.Source.File = v[eventSnapshot], v[eventConnector], v[eventFile]
 	if p.hasKeyColumns {
 		e.Before = v[eventBefore]
 	}

@@ -204,6 +204,9 @@ type Settings struct {
 	// Package ingest sets it.
 	Partial bool
 
+	// IsForEventOrder says that the topic has order=event_time. Every change event then gets a segments.ChangeID. Package ingest sets it.
+	IsForEventOrder bool
+
 	// BinaryColumns are those that earlier inputs of such a topic have declared as bytes. Package ingest sets it.
 	BinaryColumns []string
 

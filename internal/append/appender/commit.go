@@ -72,6 +72,9 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 	for try := 1; ; try++ {
 		edit := a.tail.edit(a.base.Last)
 		urgency := a.input.Save(&edit, false)
+		if a.segment.draft.CompleteEmpty(a.base, &edit) {
+			urgency = Required
+		}
 		pending := segment{stale: a.segment.stale, hasMoreStale: a.segment.hasMoreStale}
 		if urgency == Unchanged && len(pending.stale) == 0 {
 			return nil

@@ -29,6 +29,9 @@ type Draft interface {
 	// Note is told of each record that has added rows, and of their entry.
 	Note(rec *Record, at segments.Position)
 
+	// CompleteEmpty is Complete for a segment without rows. It reports whether it has added to the edit, which must then be committed.
+	CompleteEmpty(base *manifest.Manifest, edit *manifest.Append) bool
+
 	// MayGrow reports whether the rows so far can be stored before Complete, while the segment takes more.
 	MayGrow() bool
 

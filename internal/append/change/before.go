@@ -1,6 +1,7 @@
 package change
 
 import (
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -15,6 +16,12 @@ type message struct {
 	takesTime bool // it is a delete of the segment that gets the event time of its row; the null after a delete event gets none
 	exactness segments.Exactness
 
+	// What a verdict needs.
+	isEvent    bool              // only for a row of the segment
+	orderID    segments.ChangeID // unlike id, it may be an ordering id
+	published  segments.Millis
+	latestSent segments.Millis // of the stream before a row of the segment
+
 	readers int32 // that still need the value
 	value   *value
 	fill    *fill // nil unless it is a row of the segment with unsent columns
@@ -25,7 +32,10 @@ type message struct {
 const stored = -1
 
 func messageOf(m *segments.Message, row int) message {
-	return message{id: m.Change, time: fold.Rank(m), deletes: m.Kind == segments.KindTombstone, exactness: m.Exactness, row: row}
+	return message{
+		id: record.UniqueID(m), time: fold.Rank(m), deletes: m.Kind == segments.KindTombstone, exactness: m.Exactness, row: row,
+		orderID: m.Change, published: m.PublishTime,
+	}
 }
 
 func (m *message) hasID() bool { return m.id != segments.ChangeID{} }

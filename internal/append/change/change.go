@@ -7,8 +7,8 @@
 //	unsent.go    applies that rule to a segment, and marks the values that it cannot be sure of
 //	late.go      corrects that choice behind an event that came late, under order=event_time; timeline.go sorts them
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
-//	contested.go lets change ids break ties under order=event_time, and finds changes that lose to a snapshot
-//	streamspan.go tells which segments and keys can have either
+//	verdict.go   where the order of events contradicts their times under order=event_time; contested.go breaks the tie or raises a doubt
+//	streamspan.go tells which segments and keys can have such a contradiction
 //	whole.go     spares that fold its lookups while all rows have the same members
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
 //	losers.go    reads those that have lost under order=event_time
@@ -50,6 +50,9 @@ type Stage struct {
 	maxMemory int64
 	deletes   *deleteFilter // nil until a segment needs it
 	members   members.Known
+
+	// truncated has the times of the last TRUNCATE of the run. It changes only while no segment is being completed.
+	truncated manifest.StreamTimes
 }
 
 // NewStage returns the stage for a run. The runs of one import can share a checker; if it is nil, the run has its own.
@@ -77,6 +80,7 @@ type draft struct {
 // Begin is that of appender.Stage.
 func (s *Stage) Begin(run *appender.Appender, before appender.Draft) appender.Draft {
 	d := &draft{Stage: s, run: run, rule: fold.Of(run.Settings()), times: eventTimes{span: order.NewSpan()}}
+	d.times.stream.runTime = segments.MillisOf(run.Now())
 	if before, ok := before.(*draft); ok {
 		d.nulls.wasDeleted = before.nulls.isDeleted
 		d.nulls.truncatedBefore = before.nulls.truncates
@@ -113,7 +117,7 @@ func (d *draft) noteSnapshot(step manifest.SnapshotStep) {
 
 func (d *draft) MayGrow() bool {
 	// checkOrder and findContested hold the keys of a whole commit, and the memory is enough for those of one segment.
-	holdsKeys := (d.times.span.HasCheckedRows() && !d.rule.Keeps()) || d.times.stream.hasChanges()
+	holdsKeys := (d.times.span.HasCheckedRows() && !d.rule.Keeps()) || d.times.stream.mayHoldKeys(d.storedTimes(d.run.Version()))
 	return !holdsKeys && !d.hasOmissions && d.needsOfFold(d.run.Version()).isNone()
 }
 
@@ -157,7 +161,8 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
 	c.held.hasWholeRows = hasWholeRows
-	c.held.contest = contest{runTime: segments.MillisOf(d.run.Now()), snapshotTime: rows.Base.StreamTimes.Snapshot}
+	before := stream{times: d.storedTimes(rows.Base), runTime: d.times.stream.runTime}
+	c.held.contest.stream, c.unsent.stream = before, before
 	for _, key := range contested {
 		c.held.want([]byte(key))
 	}
@@ -241,11 +246,15 @@ func (c *completion) index(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if row.Key != nil && !c.isHiddenFromFold(row) {
+		isFolded := row.Key != nil && !c.isHiddenFromFold(row)
+		if isFolded {
 			c.held.index(row)
 		}
 		if c.hasOmissions {
 			c.unsent.index(number, row, c.isAborted(row), c.held.untimed[row.Position])
+		}
+		if c.hasOmissions && isFolded && c.unsent.byEvent {
+			c.unsent.stream.follow(orderedRowOf(row))
 		}
 		number++
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -40,11 +41,10 @@ type key struct {
 	lastStored, oldest *message
 	oldestAt           segments.Position
 
-	isLookedUp      bool
-	winner          *message // what the key holds in the compacted view, or nil
-	winnerAt        segments.Position
-	winnerPublished segments.Millis
-	winnerTxn       segments.Null[segments.TxnID] // only while that is open
+	isLookedUp bool
+	winner     *message // what the key holds in the compacted view, or nil
+	winnerAt   segments.Position
+	winnerTxn  segments.Null[segments.TxnID] // only while that is open
 
 	// Under order=event_time: the winner, or a change with a greater id that has lost to it.
 	newest   *message
@@ -149,7 +149,7 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 			if k.winner, err = e.keep(m); err != nil {
 				return err
 			}
-			k.winnerAt, k.winnerPublished = m.Position, m.PublishTime
+			k.winnerAt = m.Position
 			if k.winnerTxn, err = e.openTxnOf(ctx, m); err != nil {
 				return err
 			}
@@ -391,8 +391,8 @@ func (e *earlier) searchDeletes(ctx context.Context, waiting map[segments.Change
 			}
 			for i := range rows.Len() {
 				m := rows.Message(i)
-				if m.Change.Compare(newest) > 0 {
-					newest = m.Change
+				if id := record.UniqueID(&m); id.Compare(newest) > 0 {
+					newest = id
 				}
 				if fills := waiting[m.Change]; fills != nil && m.Kind == segments.KindTombstone {
 					found(e.key(m.Key), fills)

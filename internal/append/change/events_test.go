@@ -44,6 +44,8 @@ type event struct {
 	sentAt  int // the step at which the connector has sent it, or 0 if the event does not say
 
 	loggedEarlier int // by how much its LSN lies before that of its step
+
+	binlogFile int // if it is not 0, the event is of MySQL, and its LSN is the offset in that file
 }
 
 func insert(step, id int, doc string) event { return event{op: "c", step: step, id: id, doc: doc} }
@@ -67,9 +69,20 @@ func withoutLSNs(events ...event) []event {
 	return events
 }
 
+func ofMySQL(events ...event) []event {
+	for i := range events {
+		events[i].binlogFile = 1
+	}
+	return events
+}
+
 func timeOf(step int) segments.Millis {
 	return segments.MillisOf(testtopic.Start) + segments.Millis(step)
 }
+
+func (e event) hasColumnTime() bool { return strings.Contains(e.more, `"at":`) }
+
+func (e event) time() int { return e.step - e.earlier }
 
 func (e event) lsn() int { return 100 + 10*e.step - e.loggedEarlier }
 
@@ -89,6 +102,9 @@ func (e event) String() string {
 		lsn = "null"
 	}
 	source := fmt.Sprintf(`{"connector":"postgresql","table":"docs","ts_ms":%d,"lsn":%s,"snapshot":"%t"}`, timeOf(e.step-e.earlier), lsn, e.op == "r")
+	if e.binlogFile != 0 {
+		source = fmt.Sprintf(`{"connector":"mysql","table":"docs","ts_ms":%d,"file":"bin.%06d","pos":%s,"snapshot":"%t"}`, timeOf(e.time()), e.binlogFile, lsn, e.op == "r")
+	}
 	if e.sentAt != 0 {
 		source += fmt.Sprintf(`,"ts_ms":%d`, timeOf(e.sentAt))
 	}
@@ -162,6 +178,9 @@ func inEachLayout(t *testing.T, settings []string, events []event, check func(*t
 	} {
 		t.Run(layout.name, func(t *testing.T) {
 			to := newTopic(t, settings...)
+			if slices.ContainsFunc(events, event.hasColumnTime) {
+				to.settings.Format.EventTime = "at"
+			}
 			layout.send(to)
 			check(to)
 		})

@@ -173,7 +173,7 @@ func (h *held) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			was.contender = contenderOf(m.id, k.winnerPublished, value)
+			was.contender = contenderOf(m.orderID, m.published, value)
 		}
 	}
 	return nil
@@ -188,7 +188,9 @@ func (h *held) apply(row *appender.Row) (deleted *segments.Message, err error) {
 	if m.Key == nil {
 		return nil, nil
 	}
-	h.contest.follow(row)
+	if h.rule.ByEvent() {
+		defer h.contest.follow(orderedRowOf(row))
+	}
 	was := h.byKey[string(m.Key)]
 	if was == nil && m.Exactness == segments.Exact {
 		return nil, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -40,7 +41,7 @@ func (u *unsent) readLate(ctx context.Context) error {
 		}
 	}
 	for k := range needsLosers {
-		setStoredTimes(k)
+		u.setStoredTimes(k)
 	}
 	return u.earlier.readLosers(ctx, needsLosers, slices.ContainsFunc(u.fills, (*fill).hasID))
 }
@@ -70,13 +71,14 @@ func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
 
 // setStoredTimes changes the times of a key's rows in the segment as held will. A delete that lacks a time gets that of its row, and
 // the older change of a tie gets an earlier one.
-func setStoredTimes(k *key) {
+func (u *unsent) setStoredTimes(k *key) {
 	held := cmp.Or(k.winner, &message{time: fold.Untimed})
 	for _, m := range k.messages() {
 		if m.takesTime {
 			m.time = held.time
 		}
-		if losesTie(m.asRow(), held.asRow()) {
+		before := stream{times: manifest.StreamTimes{Sent: m.latestSent}, runTime: u.stream.runTime}
+		if before.verdictOn(m.asRow(), held.asRow()) == olderTies {
 			m.time = fold.JustBefore(m.time)
 		}
 		if !m.time.Before(held.time) {
@@ -85,7 +87,9 @@ func setStoredTimes(k *key) {
 	}
 }
 
-func (m *message) asRow() order.Row { return order.Row{Time: m.time, Change: m.id, Deletes: m.deletes} }
+func (m *message) asRow() order.Row {
+	return order.Row{Time: m.time, Change: m.orderID, Published: m.published, Deletes: m.deletes, IsChange: m.isEvent}
+}
 
 // correctLate comes after rowBefore, and changes the sources that have come late.
 func (u *unsent) correctLate(ctx context.Context) error {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -64,7 +65,7 @@ func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, 
 		}
 		k := e.keys[string(m.Key)]
 		isLast := m.Position.After(k.oldestAt)
-		isNewest := m.Position.After(k.winnerAt) && m.Change.Compare(k.newest.id) > 0
+		isNewest := m.Position.After(k.winnerAt) && record.UniqueID(m).Compare(k.newest.id) > 0
 		if !isLast && !isNewest {
 			continue
 		}

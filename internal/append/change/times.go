@@ -40,7 +40,7 @@ func (d *draft) checkTimes(rec *appender.Record, at segments.Position) {
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
 		if d.rule.ByEvent() && rec.IsChange && (m.Key != nil || rec.Truncates != nil) {
-			times.stream.add(rec, m)
+			times.stream.add(recordRowOf(rec, m))
 		}
 		switch {
 		case rec.Truncates != nil:
@@ -64,8 +64,7 @@ func (d *draft) checkOrder(ctx context.Context, rows appender.Rows, aborted txnf
 	if d.rule.Keeps() || d.rule.KeepsAll() {
 		return nil
 	}
-	hasColumnTime := func(row *appender.Row) bool { return row.Timing == format.TimingOfColumn }
-	segment := order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted, hasColumnTime), Base: rows.Base}
+	segment := order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted), Base: rows.Base}
 	at, err := d.order.FindOlder(ctx, d.run.Topic(), segment)
 	var reason string
 	switch {
@@ -88,7 +87,7 @@ func isDamage(err error) bool {
 }
 
 // orderedRows yields the rows that can replace others.
-func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, isChecked func(*appender.Row) bool) iter.Seq2[order.Row, error] {
+func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs) iter.Seq2[order.Row, error] {
 	return func(yield func(order.Row, error) bool) {
 		for m, err := range rows.All(ctx, segments.Headers) {
 			if err != nil {
@@ -98,11 +97,22 @@ func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs,
 			if m.Key == nil || aborted.Hides(m.Kind, m.Txn) {
 				continue
 			}
-			row := order.RowOf(&m.Message)
-			row.IsChecked = isChecked(m)
-			if !yield(row, nil) {
+			if !yield(orderedRowOf(m), nil) {
 				return
 			}
 		}
 	}
+}
+
+func orderedRowOf(m *appender.Row) order.Row {
+	row := order.RowOf(&m.Message)
+	row.IsChange, row.Timing = m.IsChange, m.Timing
+	return row
+}
+
+// recordRowOf is orderedRowOf for a message of a change stream whose kind the appender has not set.
+func recordRowOf(rec *appender.Record, m *segments.Message) order.Row {
+	row := order.RowOf(m)
+	row.IsChange, row.Timing, row.Deletes = rec.IsChange, rec.Timing, m.Value == nil
+	return row
 }

@@ -72,6 +72,7 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appende
 	if err := cmp.Or(err, refusal); err != nil {
 		return err
 	}
+	d.noteTruncate(rec)
 	if count > 0 {
 		d.nulls.truncates = append(d.nulls.truncates, rec.Truncates)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/append/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/internal/value/partial"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -20,9 +21,11 @@ import (
 // A source usually lies before its row. But the insert of a key update can arrive before its delete, and so before the last
 // changes of the old key. Such sources are read ahead.
 type unsent struct {
-	earlier  *earlier
-	byEvent  bool                               // the topic orders by event time; see late.go
-	rows     []*message                         // by their numbers; nil for those that no incomplete row can depend on
+	earlier *earlier
+	byEvent bool       // the topic orders by event time; see late.go
+	rows    []*message // by their numbers; nil for those that no incomplete row can depend on
+	stream  stream     // before the next row of index
+
 	deletes  map[segments.ChangeID]*keyedDelete // the last one with each id
 	unpaired map[segments.ChangeID][]*fill      // the inserts of key updates that have met no delete
 	fills    []*fill
@@ -88,7 +91,7 @@ func (u *unsent) chooseKeys(ctx context.Context, rows appender.Rows) error {
 			u.earlier.key(row.Omission.OldKey)
 		}
 		if row.Omission.IsInsert {
-			moves[row.Change] = true
+			moves[record.UniqueID(&row.Message)] = true
 		}
 	}
 	delete(moves, segments.ChangeID{})
@@ -115,7 +118,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool)
 		return
 	}
 	m := new(messageOf(&row.Message, number))
-	m.takesTime = takesTime
+	m.takesTime, m.isEvent, m.latestSent = takesTime, isEvent(orderedRowOf(row)), u.stream.times.Sent
 	u.rows = append(u.rows, m)
 	if o := row.Omission; o != nil {
 		m.fill = &fill{message: m, Omission: o, own: k, hasColumnTime: row.Timing == format.TimingOfColumn}

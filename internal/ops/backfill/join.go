@@ -83,6 +83,9 @@ func (j *joiner) add(ctx context.Context, next *part) (cut string, _ error) {
 	if slices.ContainsFunc(all.Doubts, func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLostUpdate }) {
 		return "it may have the deletes of documents whose updates an earlier split has lost", nil
 	}
+	if next.StreamStart.Overlaps(all.StreamTimes) {
+		return "its change events must be compared with those of the earlier splits, because the topic has order=event_time", nil
+	}
 	merged := next.Reading
 	var ok bool
 	merged.Text, ok = reading.Merge(j.Seed.Text, all.Reading.Text, next.Reading.Text)

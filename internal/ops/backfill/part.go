@@ -41,6 +41,7 @@ type part struct {
 	Snapshots  []manifest.SnapshotStep `json:"snapshots,omitempty"`
 
 	StreamTimes manifest.StreamTimes `json:"stream_times,omitzero"`
+	StreamStart manifest.StreamStart `json:"stream_start,omitzero"`
 
 	HasEventNanos      bool `json:"event_nanos,omitempty"`
 	HasColumnChecksums bool `json:"column_checksums,omitempty"`
@@ -71,7 +72,7 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e, isAppend := edit.(manifest.Append)
 	next := part{
 		Segments: e.Segments, Ledgers: e.Ledgers, Postgres: e.Postgres, Database: e.DatabaseCursor, Types: e.Types, Doubts: e.Doubts, LatentGaps: e.LatentGaps,
-		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, StreamTimes: e.StreamTimes,
+		Settled: e.Settles.Kinds, Snapshots: e.Snapshots, StreamTimes: e.StreamTimes, StreamStart: e.StreamStart,
 		HasEventNanos: e.HasEventNanos, HasColumnChecksums: e.HasColumnChecksums,
 	}
 	p.Doubts = slices.DeleteFunc(p.Doubts, func(d manifest.Doubt) bool { return slices.Contains(e.Settles.Kinds, d.Kind) })
@@ -85,7 +86,7 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e.Segments, e.Ledgers, e.Postgres, e.Types, e.Doubts, e.LatentGaps = nil, nil, nil, declared.Type{}, nil, nil
 	e.Snapshots, e.HasEventNanos, e.HasColumnChecksums, e.Sources, e.Reading = nil, false, false, nil, manifest.Reading{}
 	e.After, e.ProducerCutoff, e.Settles, e.DatabaseCursor = segments.Position{}, 0, manifest.Settle{}, nil
-	e.StreamTimes = manifest.StreamTimes{}
+	e.StreamTimes, e.StreamStart = manifest.StreamTimes{}, manifest.StreamStart{}
 	e.CopiedFrom = segments.Null[manifest.Version]{} // any erasure makes the plan void
 	if !slices.ContainsFunc(next.Segments, func(s manifest.Segment) bool { return s.Info.Counts.Inexact > 0 }) {
 		e.LostValues.AreHidden = false // there are none
@@ -129,7 +130,7 @@ func (p *part) add(next *part) {
 		p.LatentGaps = p.LatentGaps.With(reason, use)
 	}
 	p.Snapshots = append(p.Snapshots, next.Snapshots...)
-	p.StreamTimes = p.StreamTimes.Join(next.StreamTimes)
+	p.StreamTimes, p.StreamStart = p.StreamTimes.Join(next.StreamTimes), p.StreamStart.Join(next.StreamStart)
 	p.HasEventNanos = p.HasEventNanos || next.HasEventNanos
 	p.HasColumnChecksums = p.HasColumnChecksums || next.HasColumnChecksums
 	p.HasTimedRows = p.HasTimedRows || next.HasTimedRows

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -178,6 +179,7 @@ func (s *speller) eachMessage(ctx context.Context, list iter.Seq2[*manifest.Segm
 			if err != nil {
 				return err
 			}
+			m.Change = record.UniqueID(&m) // any other id would link keys that have nothing in common
 			do(&m)
 		}
 		return nil

@@ -3,7 +3,6 @@ package order
 import (
 	"context"
 	"iter"
-	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
@@ -13,79 +12,95 @@ import (
 
 // Contest is a search for the rows of a segment that contest the winner of their key, in a topic that orders by event time.
 type Contest struct {
-	Base *manifest.Manifest    // the version that the segment continues
-	Rows iter.Seq2[Row, error] // those that are checked are compared with the stored row of their key
+	Base *manifest.Manifest // the version that the segment continues
+	Rows iter.Seq2[Row, error]
+
+	// Rivals returns with which stored rows a row is compared. It is called for each row, in order.
+	Rivals func(Row) Rivals
 
 	// ComparesWithin also compares each row with the winner among the earlier rows of the segment. That holds all keys in memory.
 	ComparesWithin bool
 
-	// Contests must be false if row is newer than held.
-	Contests func(row, held Row) bool
+	// Compare is called with a row and a winner of its key, in any order and perhaps twice.
+	Compare func(row, held Row)
 }
 
-// Keys returns the contested keys in order. A backfill's checker sees only the rows of its own split.
-func (s Contest) Keys(ctx context.Context, c *Checker, t *manifest.Topic) ([]string, error) {
-	contested := make(map[string]bool)
-	compare := func(row, held Row) (goesOn bool) {
-		if s.Contests(row, held) {
-			contested[string(row.Key)] = true
-		}
-		return true
+// Rivals are the stored rows whose event time or publish time is after a bound. The zero value is none.
+type Rivals struct {
+	Event, Publish segments.Null[segments.Instant]
+}
+
+// Run does the search. A backfill's checker sees only the rows of its own split.
+func (s Contest) Run(ctx context.Context, c *Checker, t *manifest.Topic) error {
+	byClock, err := s.scan(t.Hasher())
+	if err != nil {
+		return err
 	}
-	candidates, err := s.scan(t.Hasher(), compare)
+	var all []candidate
+	for by, candidates := range byClock {
+		rivalled, err := s.withRivals(ctx, c, t, clock(by), candidates)
+		if err != nil {
+			return err
+		}
+		all = append(all, rivalled...)
+	}
+	return lookUp(ctx, t, all, func(row, held Row) (goesOn bool) {
+		s.Compare(row, held)
+		return true
+	})
+}
+
+// withRivals drops candidates whose key has no stored row after their bound.
+func (s Contest) withRivals(ctx context.Context, c *Checker, t *manifest.Topic, by clock, candidates []candidate) ([]candidate, error) {
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+	oldest := candidates[0].bound
+	for _, row := range candidates {
+		if row.bound.Before(oldest) {
+			oldest = row.bound
+		}
+	}
+	later, newest, err := by.segmentsAfter(ctx, s.Base, oldest)
 	if err != nil {
 		return nil, err
 	}
-	if len(candidates) > 0 {
-		oldest := candidates[0].bound
-		for _, row := range candidates {
-			if row.bound.Before(oldest) {
-				oldest = row.bound
-			}
-		}
-		notOlder, newest, err := segmentsAfter(ctx, s.Base, oldest)
-		if err != nil {
-			return nil, err
-		}
-		candidates = slices.DeleteFunc(candidates, func(row candidate) bool { return !row.bound.Before(newest) })
-		if candidates, err = c.narrow(ctx, t, notOlder, candidates); err != nil {
-			return nil, err
-		}
-	}
-	if err := lookUp(ctx, t, candidates, compare); err != nil {
-		return nil, err
-	}
-	return slices.Sorted(maps.Keys(contested)), nil
+	candidates = slices.DeleteFunc(candidates, func(row candidate) bool { return !row.bound.Before(newest) })
+	return c.narrow(ctx, t, by, later, candidates)
 }
 
-// scan compares the rows within the segment, and returns the checked ones.
-func (s Contest) scan(hasher segments.Hasher, compare func(row, held Row) bool) (candidates []candidate, _ error) {
+// scan compares the rows within the segment, and returns those that can have rivals in the topic.
+func (s Contest) scan(hasher segments.Hasher) (candidates [clocks][]candidate, _ error) {
 	type winner struct {
-		time    segments.Instant
-		change  segments.ChangeID
-		deletes bool
+		time      segments.Instant
+		change    segments.ChangeID
+		published segments.Millis
+		deletes   bool
 	}
 	winners := make(map[segments.Digest]winner)
 	for row, err := range s.Rows {
 		if err != nil {
-			return nil, err
+			return candidates, err
 		}
-		if row.Time == fold.Untimed || (!row.IsChecked && !s.ComparesWithin) {
+		rivals := s.Rivals(row)
+		if row.Time == fold.Untimed || (rivals == Rivals{} && !s.ComparesWithin) {
 			continue
 		}
 		digest := hasher.Digest(row.Key)
-		if row.IsChecked {
-			candidates = append(candidates, candidate{row, digest, fold.JustBefore(row.Time)})
+		for by, bound := range [clocks]segments.Null[segments.Instant]{eventClock: rivals.Event, publishClock: rivals.Publish} {
+			if bound.Valid {
+				candidates[by] = append(candidates[by], candidate{row, digest, bound.V})
+			}
 		}
 		if !s.ComparesWithin {
 			continue
 		}
 		held, isRepeated := winners[digest]
 		if isRepeated {
-			compare(row, Row{Time: held.time, Change: held.change, Deletes: held.deletes})
+			s.Compare(row, Row{Time: held.time, Change: held.change, Published: held.published, Deletes: held.deletes})
 		}
 		if !isRepeated || !row.Time.Before(held.time) {
-			winners[digest] = winner{row.Time, row.Change, row.Deletes}
+			winners[digest] = winner{row.Time, row.Change, row.Published, row.Deletes}
 		}
 	}
 	return candidates, nil

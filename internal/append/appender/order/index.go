@@ -9,7 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// index has the newest event time of each key. It is a hash table of buckets with linear probing, in memory or, beyond
+// index has the newest time of each key, by one clock. It is a hash table of buckets with linear probing, in memory or, beyond
 // maxBytes, in a temporary file. Keys are told apart by 63 bits of their digest. Two that share them get the newer time of
 // both, which only costs a lookup.
 type index struct {

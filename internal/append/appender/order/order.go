@@ -12,7 +12,7 @@
 // much as reading the headers of the topic, it reads them into an index, each segment once. Then only the candidates whose key
 // ever had a newer time are looked up.
 //
-// In topics that order by event time, the same steps find the rows that tie with the row of their key, or lose to it; see contested.go.
+// In topics that order by event time, the same steps find the rows that contest the row of their key; see contested.go.
 package order
 
 import (
@@ -22,6 +22,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -38,7 +39,12 @@ type Checker struct {
 	IsDeferred  bool
 	hasDeferred atomic.Bool
 
-	mu      sync.Mutex
+	mu       sync.Mutex
+	searches [clocks]search
+}
+
+// search is what the checks of an import have learned about stored rows, by one clock.
+type search struct {
 	index   *index          // nil until it is needed
 	indexed map[string]bool // objects of the segments that it has
 	lookups int64           // keys that were looked up without the index
@@ -78,13 +84,17 @@ type Row struct {
 	Position  segments.Position
 	Time      segments.Instant // or fold.Untimed
 	Change    segments.ChangeID
+	Published segments.Millis
 	Deletes   bool
-	IsChecked bool
+
+	// These are known only for the rows of the new segment. FindOlder checks those with record.TimingOfColumn.
+	IsChange bool
+	Timing   record.Timing
 }
 
-// RowOf returns a message as a Row that is not checked. It shares the memory of the key.
+// RowOf returns what a message says as a Row. It shares the memory of the key.
 func RowOf(m *segments.Message) Row {
-	return Row{Key: m.Key, Position: m.Position, Time: fold.Rank(m), Change: m.Change, Deletes: m.Kind == segments.KindTombstone}
+	return Row{Key: m.Key, Position: m.Position, Time: fold.Rank(m), Change: m.Change, Published: m.PublishTime, Deletes: m.Kind == segments.KindTombstone}
 }
 
 // Segment is a segment that is about to be committed.
@@ -104,7 +114,7 @@ func (c *Checker) FindOlder(ctx context.Context, t *manifest.Topic, s Segment) (
 		c.hasDeferred.Store(true)
 		return segments.None, nil
 	}
-	newer, newest, err := segmentsAfter(ctx, s.Base, s.oldest)
+	newer, newest, err := eventClock.segmentsAfter(ctx, s.Base, s.oldest)
 	if err != nil || len(newer) == 0 && !s.goesBack {
 		return segments.None, err
 	}
@@ -112,7 +122,7 @@ func (c *Checker) FindOlder(ctx context.Context, t *manifest.Topic, s Segment) (
 	if err != nil || !older.IsNone() || len(candidates) == 0 {
 		return older, err
 	}
-	if candidates, err = c.narrow(ctx, t, newer, candidates); err != nil {
+	if candidates, err = c.narrow(ctx, t, eventClock, newer, candidates); err != nil {
 		return segments.None, err
 	}
 	older = segments.None
@@ -123,28 +133,6 @@ func (c *Checker) FindOlder(ctx context.Context, t *manifest.Topic, s Segment) (
 		return older.IsNone()
 	})
 	return older, err
-}
-
-// segmentsAfter returns the segments of the compacted view that may have a row with a later time than at, and a time that
-// none of their rows exceeds.
-func segmentsAfter(ctx context.Context, m *manifest.Manifest, at segments.Instant) (found []*manifest.Segment, newest segments.Instant, _ error) {
-	newest = fold.Untimed
-	uncompacted := segments.Range{After: m.Horizon, Through: m.Last}
-	for _, list := range []iter.Seq2[*manifest.Segment, error]{m.Compacted(ctx, manifest.All), m.Originals(ctx, uncompacted)} {
-		for s, err := range list {
-			if err != nil {
-				return nil, newest, err
-			}
-			latest := fold.RankOf(s.Info.MaxEvent, 0)
-			if m.EventNanos {
-				latest = fold.MaxRank(&s.Info)
-			}
-			if at.Before(latest) {
-				found, newest = append(found, s), fold.Later(newest, latest)
-			}
-		}
-	}
-	return found, newest, nil
 }
 
 // candidate is a row of a segment that must be compared with the stored row of its key, if that has a time after bound.
@@ -167,7 +155,7 @@ func compareWithin(h segments.Hasher, rows iter.Seq2[Row, error], newest segment
 		held, isRepeated := last[digest]
 		last[digest] = row.Time
 		switch {
-		case !row.IsChecked || row.Time == fold.Untimed:
+		case row.Timing != record.TimingOfColumn || row.Time == fold.Untimed:
 		case isRepeated && row.Time.Before(held):
 			return row.Position, nil, nil
 		case !isRepeated && row.Time.Before(newest):
@@ -182,30 +170,31 @@ const rowsPerLookup = 500
 
 // narrow drops the candidates whose key has no newer row in some segments. It keeps them all as long as the lookups of the
 // import have cost less than the index would.
-func (c *Checker) narrow(ctx context.Context, t *manifest.Topic, newer []*manifest.Segment, candidates []candidate) ([]candidate, error) {
+func (c *Checker) narrow(ctx context.Context, t *manifest.Topic, by clock, newer []*manifest.Segment, candidates []candidate) ([]candidate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	missing := slices.DeleteFunc(newer, func(s *manifest.Segment) bool { return c.indexed[s.Object] })
+	known := &c.searches[by]
+	missing := slices.DeleteFunc(newer, func(s *manifest.Segment) bool { return known.indexed[s.Object] })
 	var rows int64
 	for _, s := range missing {
 		rows += s.Info.Counts.Rows()
 	}
-	if c.lookups*rowsPerLookup < rows {
-		c.lookups += int64(len(candidates))
+	if known.lookups*rowsPerLookup < rows {
+		known.lookups += int64(len(candidates))
 		return candidates, nil
 	}
-	if c.index == nil {
-		c.index, c.indexed = newIndex(c.MaxMemory), make(map[string]bool)
+	if known.index == nil {
+		known.index, known.indexed = newIndex(c.MaxMemory), make(map[string]bool)
 	}
 	for _, s := range missing {
-		if err := c.addToIndex(ctx, t, s); err != nil {
+		if err := known.addToIndex(ctx, t, by, s); err != nil {
 			return nil, err
 		}
-		c.indexed[s.Object] = true
+		known.indexed[s.Object] = true
 	}
 	left := candidates[:0]
 	for _, row := range candidates {
-		newest, err := c.index.newest(row.digest)
+		newest, err := known.index.newest(row.digest)
 		if err != nil {
 			return nil, err
 		}
@@ -217,7 +206,7 @@ func (c *Checker) narrow(ctx context.Context, t *manifest.Topic, newer []*manife
 }
 
 // addToIndex adds all rows of a segment. Those that no longer count can only cause a lookup.
-func (c *Checker) addToIndex(ctx context.Context, t *manifest.Topic, s *manifest.Segment) error {
+func (known *search) addToIndex(ctx context.Context, t *manifest.Topic, by clock, s *manifest.Segment) error {
 	file, err := t.OpenSegment(ctx, s)
 	if err != nil {
 		return err
@@ -228,11 +217,11 @@ func (c *Checker) addToIndex(ctx context.Context, t *manifest.Topic, s *manifest
 			return err
 		}
 		for i := range rows.Len() {
-			key, at := rows.Key(i), fold.RankAt(rows, i)
+			key, at := rows.Key(i), by.timeAt(rows, i)
 			if key == nil || at == fold.Untimed {
 				continue
 			}
-			if err := c.index.add(hasher.Digest(key), at); err != nil {
+			if err := known.index.add(hasher.Digest(key), at); err != nil {
 				return err
 			}
 		}

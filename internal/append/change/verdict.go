@@ -1,0 +1,248 @@
+package change
+
+import (
+	"cmp"
+
+	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
+	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Under order=event_time, the fold sees only event times. A change event has three more witnesses of its order, and each can mislead:
+//
+//	commit time    Clocks go back. MySQL can give the start of a statement instead, which may then have waited for a lock.
+//	log position   It goes back after a move to another server. Postgres logs an insert before it waits for the delete of its key.
+//	time sent      A connector resends old changes after a restart. But it then resends all later ones too, so an event that loses to
+//	               one that was sent later is either older, or comes again.
+//
+// A verdict says whether the witnesses contradict the fold's choice between an event and the winner of its key.
+type verdict uint8
+
+const (
+	agrees     verdict = iota
+	olderTies          // the event is older, and would win because it has come later
+	mayBeOlder         // it has come late, and the winner has no id that could tell, as a row of a resync has none
+	olderWins
+	newerLoses
+
+	// Debezium dates the rows of a snapshot by a clock: that of the database when it reaches their table, or in an incremental snapshot its
+	// own when it sends them. A change that a row lacks can have an earlier time, and then loses to it:
+	//
+	//	database    --- row is read --- change ---------------------------------
+	//	connector   ------------------------------ row is dated, sent --- change is sent
+	//
+	// The connector may also send a change that the row already has, and nothing tells the two apart. If the row comes last, that is olderWins.
+	losesToSnapshot
+
+	survivesTruncate // a TRUNCATE has deleted only the keys that had come before it
+)
+
+// stream is what the events so far have shown.
+type stream struct {
+	times   manifest.StreamTimes
+	runTime segments.Millis // the publish time of a message whose input has none
+}
+
+// isEvent reports whether a row is a change event or its null, and has come from its connector.
+func isEvent(row order.Row) bool { return row.IsChange && row.Timing != record.TimingUnchecked }
+
+// isLogged reports whether an id is that of a change from the log of a database, rather than that of a snapshot row.
+func isLogged(id segments.ChangeID) bool { return id.LSN != 0 && id.LSN != record.SnapshotLSN }
+
+// sentAt returns when a row was sent, or 0 if it does not say.
+func (s *stream) sentAt(row order.Row) segments.Millis {
+	if row.Published == s.runTime || row.Published <= 0 || !isEvent(row) {
+		return 0
+	}
+	return row.Published
+}
+
+// timesOf returns what a row adds to the times of a stream, and to the start of its segment.
+func (s *stream) timesOf(row order.Row) (times manifest.StreamTimes, start manifest.StreamStart) {
+	id := row.Change
+	if !row.IsChange {
+		return times, start
+	}
+	times.Sent, times.HasOrderingIDs = s.sentAt(row), id.LSN < 0
+	times.HasColumnDeletes = row.Deletes && id.LSN != 0 && row.Timing == record.TimingOfColumn
+	switch {
+	case isLogged(id): // a replayed change gets no verdict, but can win a tie
+		times.Commit, times.Binlog = id.Time, record.BinlogPosition(id)
+	case row.Timing == record.TimingOfRecord && !row.Deletes:
+		times.Snapshot = id.Time
+	}
+	if isEvent(row) {
+		start = manifest.StreamStart{Commit: times.Commit, Sent: times.Sent, Binlog: times.Binlog}
+	}
+	return times, start
+}
+
+// follow takes the next row that has a key, after its verdict.
+func (s *stream) follow(row order.Row) {
+	times, _ := s.timesOf(row)
+	s.times = s.times.Join(times)
+}
+
+// verdictOn compares a row with the winner of its key.
+func (s *stream) verdictOn(row, held order.Row) verdict {
+	if !isEvent(row) || row.Time == fold.Untimed {
+		return agrees
+	}
+	p := s.pairOf(row, held)
+	ties := row.Time == held.Time
+	switch {
+	case row.Time.Before(held.Time) && s.mayLoseToSnapshot(row, held):
+		return losesToSnapshot
+	case row.Time.Before(held.Time) && p.losesThoughNewer():
+		return newerLoses
+	case row.Time.Before(held.Time):
+		return agrees
+	case ties && p.isOlder():
+		return olderTies
+	case ties && held.Change.LSN == 0 && p.sent == sentEarlier, p.meetsHiddenDelete() && s.isLate(p):
+		return mayBeOlder
+	case !ties && p.winsThoughOlder():
+		return olderWins
+	case s.predatesTruncate(row):
+		return survivesTruncate
+	}
+	return agrees
+}
+
+// mayLoseToSnapshot reports whether a change was sent after a row that can be one of the snapshots so far. The row of a resync has no id.
+func (s *stream) mayLoseToSnapshot(row, held order.Row) bool {
+	mayBeSnapshotRow := !held.Deletes && !isLogged(held.Change) && s.times.Snapshot != 0 && held.Time.Millis <= s.times.Snapshot
+	wasSentLater := s.sentAt(row) != 0 && row.Published >= held.Published
+	return mayBeSnapshotRow && wasSentLater && isLogged(row.Change) && row.Timing == record.TimingOfRecord
+}
+
+// isLate reports whether an event lies behind the stream, and is not being sent again.
+func (s *stream) isLate(p pair) bool {
+	_, own := s.timesOf(p.row)
+	isBehind := own.Overlaps(manifest.StreamTimes{Commit: s.times.Commit, Binlog: s.times.Binlog})
+	return p.sent == sentEarlier || (p.sent != sentLater && isBehind)
+}
+
+// predatesTruncate reports whether a row is from before the last TRUNCATE. One that is sent again is followed by that TRUNCATE.
+func (s *stream) predatesTruncate(row order.Row) bool {
+	if !isEvent(row) || row.Deletes || row.Change.LSN == 0 {
+		return false
+	}
+	made, sent := row.Change.Time, s.sentAt(row)
+	wasSentBefore := sent != 0 && sent < s.times.TruncateSent
+	wasSentAfter := s.times.TruncateSent != 0 && sent > s.times.TruncateSent
+	if isLogged(row.Change) && made > s.times.Truncate { // the TRUNCATE was sent again
+		return false
+	}
+	return wasSentBefore || (made != 0 && made < s.times.Truncate && !wasSentAfter)
+}
+
+// pair is an event and the winner of its key.
+type pair struct {
+	row, held order.Row
+	sent      sending
+
+	// Under the option event-time, the column decides between two rows. A delete only has the time of the row that it has met.
+	meetsColumnDelete bool
+}
+
+// sending says when an event was sent, compared with the winner.
+type sending uint8
+
+const (
+	sentUnknown sending = iota
+	sentEarlier
+	sentTogether
+	sentLater
+)
+
+func (s *stream) pairOf(row, held order.Row) pair {
+	p := pair{row: row, held: held}
+	p.meetsColumnDelete = row.Timing == record.TimingOfColumn && held.Deletes && s.times.HasColumnDeletes
+	// The winner can have the time of its import. An event that follows all others is never earlier for that.
+	if sent := s.sentAt(row); sent != 0 {
+		p.sent = [...]sending{sentEarlier, sentTogether, sentLater}[1+cmp.Compare(sent, min(held.Published, s.times.Sent))]
+	}
+	return p
+}
+
+func (p *pair) wasNotSentLater() bool { return p.sent == sentEarlier || p.sent == sentTogether }
+
+// meetsHiddenDelete reports whether the winner is the null of a delete that has found no row. Both lack a time, so the null has won.
+func (p *pair) meetsHiddenDelete() bool {
+	isNull := p.held.Change.LSN == 0 && p.held.Published != 0
+	return p.meetsColumnDelete && isNull && p.held.Time == fold.Untimed
+}
+
+func (p *pair) isOfPostgres() bool { return p.row.Change.LSN > 0 && p.held.Change.LSN > 0 }
+
+// compareInBinlog returns -1 or 1 if the event lies before or behind the winner in the binlog, and otherwise 0.
+func (p *pair) compareInBinlog() int {
+	own, other := record.BinlogPosition(p.row.Change), record.BinlogPosition(p.held.Change)
+	if own == 0 || other == 0 {
+		return 0
+	}
+	return cmp.Compare(own, other)
+}
+
+// compareCommits returns -1 or 1 if the event has an earlier or a later commit time than the winner, and otherwise 0.
+func (p *pair) compareCommits() int {
+	id, other := p.row.Change, p.held.Change
+	if !isLogged(id) || !isLogged(other) || id.Time == 0 || other.Time == 0 {
+		return 0
+	}
+	return cmp.Compare(id.Time, other.Time)
+}
+
+// isOlder reports whether the event is older than the winner, or will be sent again.
+func (p *pair) isOlder() bool {
+	id, other := p.row.Change, p.held.Change
+	byCommit, byBinlog := p.compareCommits(), p.compareInBinlog()
+	switch {
+	case other.LSN == 0:
+		return false
+	case id == other: // the copy that was sent last must stay, for the comparison with later arrivals
+		return p.sent == sentEarlier
+	case p.isOfPostgres() && byCommit != 0:
+		return byCommit < 0 && (id.LSN < other.LSN || p.sent == sentEarlier)
+	case p.isOfPostgres():
+		mayHaveWaited := !p.row.Deletes && p.held.Deletes && p.sent != sentEarlier
+		return id.Time != 0 && id.Time == other.Time && id.LSN < other.LSN && !mayHaveWaited
+	case byBinlog != 0:
+		isConfirmed := (id.Time != 0 && byCommit <= 0) || p.wasNotSentLater()
+		return byBinlog < 0 && isConfirmed
+	case byCommit != 0:
+		return byCommit < 0 && p.sent != sentLater
+	}
+	return p.sent == sentEarlier
+}
+
+// winsThoughOlder is for an event that has a later event time than the winner.
+func (p *pair) winsThoughOlder() bool {
+	if p.row.Timing == record.TimingOfColumn {
+		return p.meetsColumnDelete && p.sent != sentLater && p.isOlder()
+	}
+	isSnapshotRow := p.row.Change.LSN == record.SnapshotLSN && isLogged(p.held.Change)
+	return (isSnapshotRow || p.compareInBinlog() < 0) && p.wasNotSentLater() && p.isOlder()
+}
+
+// losesThoughNewer is for an event that has an earlier event time than the winner.
+func (p *pair) losesThoughNewer() bool {
+	if p.sent != sentUnknown && p.row.Published < p.held.Published {
+		return false
+	}
+	byCommit, byBinlog := p.compareCommits(), p.compareInBinlog()
+	if p.row.Timing != record.TimingOfColumn {
+		return byCommit < 0 && byBinlog > 0
+	}
+	if !p.meetsColumnDelete || !isLogged(p.row.Change) {
+		return false
+	}
+	if byBinlog != 0 {
+		return byBinlog > 0
+	}
+	followsInLog := p.isOfPostgres() && p.row.Change.LSN > p.held.Change.LSN
+	return byCommit > 0 || (byCommit == 0 && followsInLog)
+}
