@@ -61,9 +61,13 @@ func drawEvents(r *rand.Rand, s *format.Settings, oddEach, count int) (text []by
 				after = "null"
 			}
 			times := []string{"", `,"ts_us":` + number(millis*1000+7), `,"ts_us":` + number(millis*1000+7) + `,"ts_ns":` + number(millis*1e6+7123)}[finer]
-			value = fmt.Sprintf(`{"before":%s,"after":%s,"source":{"connector":%q,"name":"s","ts_ms":%s%s,"snapshot":%s,"db":"d","table":%s,"%s":%s},"op":%q,"ts_ms":%s}`,
+			place := `"lsn"`
+			if connector == "mysql" {
+				place = `"file":` + orOdd(fmt.Sprintf(`"bin.%06d"`, 1+i/600), "null", `"bin"`, "7") + `,"pos"`
+			}
+			value = fmt.Sprintf(`{"before":%s,"after":%s,"source":{"connector":%q,"name":"s","ts_ms":%s%s,"snapshot":%s,"db":"d","table":%s,%s:%s},"op":%q,"ts_ms":%s}`,
 				before, after, connector, number(millis), times, snapshot, orOdd(`"t"`, `"u"`, "null"),
-				map[string]string{"postgresql": "lsn", "mysql": "pos"}[connector], number(1000+int64(i/2)), op, number(millis+5))
+				place, number(1000+int64(i/2)), op, number(millis+5))
 		}
 		value = orOdd(value, `{"ts_ms":1}`, "null", `{"schema":null,"payload":`+value+"}")
 		if !hasKeys {

@@ -49,7 +49,8 @@ func draftSchemas(id int) (schema.Text, error) {
 	const row = `{"type":"record","name":"Value","fields":[{"name":"id","type":"long"},{"name":"note","type":"string"}%s]}`
 	const envelope = `{"type":"record","name":"Envelope","fields":[{"name":"before","type":"null"},{"name":"after","type":["null",%s]},
 		{"name":"source","type":{"type":"record","name":"Source","fields":[{"name":"connector","type":"string"},{"name":"snapshot","type":"string"},
-		{"name":"table","type":"string"},{"name":"ts_ms","type":"long"},{"name":"lsn","type":["null","long"]},{"name":"pos","type":"long"}]}},
+		{"name":"table","type":"string"},{"name":"ts_ms","type":"long"},{"name":"lsn","type":["null","long"]},{"name":"pos","type":"long"},
+		{"name":"file","type":"string"}]}},
 		{"name":"op","type":"string"},{"name":"ts_ms","type":"long"}]}`
 	narrow, wide := fmt.Sprintf(row, ""), fmt.Sprintf(row, `,{"name":"more","type":"long"}`)
 	return schema.Text{Text: map[int]string{
@@ -130,8 +131,8 @@ func (g *changeMaker) value(n, id int) []byte {
 		return fmt.Appendf(nil, `{%s,"__op":%q,"__table":%q,"__source_ts_ms":%d%s}`, row, op, table, n, g.either("", `,"__deleted":"true"`, `,"__deleted":"false"`))
 	}
 	place := map[string]string{"postgresql": "lsn", "mysql": "pos"}[g.connector]
-	event := fmt.Sprintf(`{"before":%s,"after":{%s},"source":{"connector":%q,"snapshot":%q,"table":%q,"ts_ms":%d,%q:%d},"op":%q,"ts_ms":%d}`,
-		g.either("null", `{"id":1}`), row, g.connector, snapshot, table, n, place, 1+n/2, op, n+1)
+	event := fmt.Sprintf(`{"before":%s,"after":{%s},"source":{"connector":%q,"snapshot":%q,"table":%q,"ts_ms":%d,%q:%d,"file":%q},"op":%q,"ts_ms":%d}`,
+		g.either("null", `{"id":1}`), row, g.connector, snapshot, table, n, place, 1+n/2, binlogFile(n), op, n+1)
 	if isWide {
 		const after = `{"field":"after","type":"struct","fields":[{"field":"id","type":"int64"},{"field":"note","type":"string"}]}`
 		event = `{"schema":{"type":"struct","fields":[` + after + `]},"payload":` + event + `}`
@@ -155,8 +156,10 @@ func (g *changeMaker) avroValue(n int, row []any, isWide bool, op, table, snapsh
 	if g.connector == "mysql" {
 		place = []any{0, 1 + n/2}
 	}
-	return inAvro(idOfEnvelope+wider, slices.Concat([]any{1}, row, []any{g.connector, snapshot, table, n}, place, []any{op, n + 1})...)
+	return inAvro(idOfEnvelope+wider, slices.Concat([]any{1}, row, []any{g.connector, snapshot, table, n}, place, []any{binlogFile(n), op, n + 1})...)
 }
+
+func binlogFile(n int) string { return fmt.Sprintf("bin.%06d", 1+n/400) }
 
 func (g *changeMaker) record(topic string, n int) *kgo.Record {
 	id := g.IntN(50) << (10 * g.IntN(2))
@@ -175,6 +178,7 @@ func (g *changeMaker) settings() format.Settings {
 		`{"shape":"object","parts":[{"name":"id","literal":true}],"of_rows":true}`,
 	}[g.IntN(7)]
 	s.Partial = g.IntN(4) == 0
+	s.IsForEventOrder = !s.Partial && g.IntN(2) == 0
 	if g.hasEvents {
 		s.Value, s.Key = format.Debezium, []string{"", "id"}[g.IntN(2)]
 	}

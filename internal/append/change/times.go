@@ -106,7 +106,7 @@ func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs)
 
 func orderedRowOf(m *appender.Row) order.Row {
 	row := order.RowOf(&m.Message)
-	row.IsChange, row.Timing = m.IsChange, m.Timing
+	row.IsChange, row.Timing, row.IsChecked = m.IsChange, m.Timing, m.Timing == format.TimingOfColumn
 	return row
 }
 

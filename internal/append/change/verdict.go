@@ -45,8 +45,10 @@ type stream struct {
 	runTime segments.Millis // the publish time of a message whose input has none
 }
 
-// isEvent reports whether a row is a change event or its null, and has come from its connector.
-func isEvent(row order.Row) bool { return row.IsChange && row.Timing != record.TimingUnchecked }
+// isEvent reports whether a row is a change event or may be its null, and has come from its connector.
+func isEvent(row order.Row) bool {
+	return row.IsChange && row.Timing != record.TimingUnchecked && (row.Change.LSN != 0 || row.Deletes)
+}
 
 // isLogged reports whether an id is that of a change from the log of a database, rather than that of a snapshot row.
 func isLogged(id segments.ChangeID) bool { return id.LSN != 0 && id.LSN != record.SnapshotLSN }
@@ -62,11 +64,11 @@ func (s *stream) sentAt(row order.Row) segments.Millis {
 // timesOf returns what a row adds to the times of a stream, and to the start of its segment.
 func (s *stream) timesOf(row order.Row) (times manifest.StreamTimes, start manifest.StreamStart) {
 	id := row.Change
-	if !row.IsChange {
-		return times, start
+	if id.LSN == 0 { // a null can be late, but makes no event late
+		return times, manifest.StreamStart{Sent: s.sentAt(row)}
 	}
 	times.Sent, times.HasOrderingIDs = s.sentAt(row), id.LSN < 0
-	times.HasColumnDeletes = row.Deletes && id.LSN != 0 && row.Timing == record.TimingOfColumn
+	times.HasColumnDeletes = row.Deletes && row.Timing == record.TimingOfColumn
 	switch {
 	case isLogged(id): // a replayed change gets no verdict, but can win a tie
 		times.Commit, times.Binlog = id.Time, record.BinlogPosition(id)
@@ -127,7 +129,7 @@ func (s *stream) isLate(p pair) bool {
 
 // predatesTruncate reports whether a row is from before the last TRUNCATE. One that is sent again is followed by that TRUNCATE.
 func (s *stream) predatesTruncate(row order.Row) bool {
-	if !isEvent(row) || row.Deletes || row.Change.LSN == 0 {
+	if !isEvent(row) || row.Deletes {
 		return false
 	}
 	made, sent := row.Change.Time, s.sentAt(row)

@@ -50,6 +50,23 @@ func TestABackfillEndsBeforeASplitThatNeedsTheEarlierOnes(t *testing.T) {
 	}
 }
 
+func TestABackfillInEventOrderEndsOnlyAtEventsThatOverlap(t *testing.T) {
+	inBinlog := func(offset int) string {
+		const layout = `{"key":{"id":1},"value":{"op":"u","after":{"id":1,"n":%d},"source":{"connector":"mysql","ts_ms":1000,"file":"bin.000001","pos":%[1]d}}}`
+		return fmt.Sprintf(layout, offset)
+	}
+	for _, last := range []int{20, 40} {
+		f := newFixture(t, files(inBinlog(10), inBinlog(30), inBinlog(last)), "order=event_time")
+		f.match.Options = source.Options{Format: format.Settings{Name: format.Debezium}}
+		f.newPlan(2)
+		if r, isLate := f.complete(), last < 30; (r.Cut != "") != isLate {
+			t.Fatalf("with the last event at %d, got %+v", last, r)
+		}
+		f.sync()
+		f.wantSameAsImport()
+	}
+}
+
 // The first split has no event time, so each later one fixes the unit by itself.
 func TestSplitsAreJoinedOnlyIfTheyHaveReadTimesInTheSameUnit(t *testing.T) {
 	for last, want := range map[string]int64{`{"id":3,"at":1772582401}`: 3, `{"id":3,"at":1772582401000}`: 2} {

@@ -151,6 +151,17 @@ func TestAResentTruncateLinksNoOtherRowToAnErasure(t *testing.T) {
 	w.Equal("the named keys", w.keysNamedByErasing(3, resent, resent, firstLeaves, secondFollows), []int{1, 3})
 }
 
+// The rows of a compressed transaction of MySQL all have its position.
+func TestAPositionInABinlogLinksNoKeys(t *testing.T) {
+	w := newWorld(t, "")
+	inBinlog := strings.NewReplacer(`"postgresql"`, `"mysql"`, `"lsn"`, `"file":"bin.000001","pos"`).Replace
+	w.reads("from: s3://in/t/, format: debezium, set: {order: event_time}")
+	w.putText("t/0.json", inBinlog(changeEvent("c", 1, 1)))
+	w.Sync("t:synced")
+	w.Equal("the named keys", w.keysNamedByErasing(2, inBinlog(changeEvent("d", 1, 2)+changeEvent("c", 2, 2))), []int(nil))
+	w.Equal("ordering ids", w.Latest("t").StreamTimes.HasOrderingIDs, true)
+}
+
 func TestALateHalfOfAKeyUpdateStillLinksItsKeys(t *testing.T) {
 	for _, id := range []int{1, 2} {
 		w := newWorld(t, "")

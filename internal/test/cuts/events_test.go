@@ -29,6 +29,7 @@ func debeziumEvents(r *rand.Rand) input {
 	setting := pick(r, "fold: last", "order: event_time", "order: event_time", "fold: partial", "fold: first", "fold: all")
 	tables := pick(r, []string{"a.orders"}, []string{"a.orders"}, []string{"a.orders", "a.orders_2"}, []string{"a.orders", "b.orders"})
 	isRouted, isLate, hasIDs := r.IntN(4) == 0, r.IntN(2) == 0, r.IntN(4) > 0
+	isOfMySQL, hasSendTimes := r.IntN(3) == 0, r.IntN(2) == 0
 	var records []record
 	for n := 1; len(records) < 12; n++ {
 		table, id, at := pick(r, tables...), 1+r.IntN(3), begin+1000*n
@@ -44,8 +45,15 @@ func debeziumEvents(r *rand.Rand) input {
 			if hasIDs {
 				lsn = fmt.Sprint(at - begin + 10_000)
 			}
-			return fmt.Appendf(nil, `{"before":null,"after":%s,"op":%q,"source":{"connector":"postgresql","name":%q,"db":"shop","schema":"public",`+
-				`"table":%q,"ts_ms":%d,"lsn":%s,"snapshot":%q}}`, after, op, table[:1], table[2:], at, lsn, snapshot)
+			origin, sent := fmt.Sprintf(`"connector":"postgresql","ts_ms":%d,"lsn":%s`, at, lsn), "null"
+			if isOfMySQL { // its times are coarse, so they tie
+				origin = fmt.Sprintf(`"connector":"mysql","ts_ms":%d,"file":"bin.000001","pos":%s`, at-at%4000, lsn)
+			}
+			if hasSendTimes {
+				sent = fmt.Sprint(at + 700)
+			}
+			return fmt.Appendf(nil, `{"before":null,"after":%s,"op":%q,"ts_ms":%s,"source":{%s,"name":%q,"db":"shop","schema":"public",`+
+				`"table":%q,"snapshot":%q}}`, after, op, sent, origin, table[:1], table[2:], snapshot)
 		}
 		row := func(text string) string { return fmt.Sprintf(`{"id":%d,"n":%d,"text":%q}`, id, n, text) }
 		switch step := r.IntN(20); {

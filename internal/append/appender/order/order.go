@@ -87,9 +87,10 @@ type Row struct {
 	Published segments.Millis
 	Deletes   bool
 
-	// These are known only for the rows of the new segment. FindOlder checks those with record.TimingOfColumn.
-	IsChange bool
-	Timing   record.Timing
+	// These are known only for the rows of the new segment.
+	IsChecked bool // by FindOlder
+	IsChange  bool
+	Timing    record.Timing
 }
 
 // RowOf returns what a message says as a Row. It shares the memory of the key.
@@ -155,7 +156,7 @@ func compareWithin(h segments.Hasher, rows iter.Seq2[Row, error], newest segment
 		held, isRepeated := last[digest]
 		last[digest] = row.Time
 		switch {
-		case row.Timing != record.TimingOfColumn || row.Time == fold.Untimed:
+		case !row.IsChecked || row.Time == fold.Untimed:
 		case isRepeated && row.Time.Before(held):
 			return row.Position, nil, nil
 		case !isRepeated && row.Time.Before(newest):
