@@ -81,7 +81,14 @@ func texts(records []*kgo.Record) (all []string) {
 // compact. Then it restores the topic into another one, and imports that.
 func TestATopicHasWhatAConsumerHas(t *testing.T) {
 	tier.Slow(t)
-	c := newCluster(t)
+	t.Run("with a fake broker", func(t *testing.T) { importWhileProducing(t, newCluster(t, kfake.NumBrokers(1))) })
+	t.Run("with Kafka", func(t *testing.T) {
+		tier.Second(t)
+		importWhileProducing(t, newCluster(t))
+	})
+}
+
+func importWhileProducing(t *testing.T, c *cluster) {
 	from := c.create(2, map[string]string{
 		"cleanup.policy": "compact", "retention.ms": "-1", "delete.retention.ms": "9000000000000",
 		"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01",
