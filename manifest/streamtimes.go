@@ -11,8 +11,11 @@ type StreamTimes struct {
 	Sent     segments.Millis `json:"sent,omitzero"`          // at which a connector has sent an event
 	Binlog   int64           `json:"binlog,omitzero,string"` // a position in the binlog of MySQL
 
-	Truncate     segments.Millis `json:"truncate,omitzero"` // the Commit of a TRUNCATE
-	TruncateSent segments.Millis `json:"truncate_sent,omitzero"`
+	Truncate         segments.Millis `json:"truncate,omitzero"` // the Commit of a TRUNCATE
+	TruncateSent     segments.Millis `json:"truncate_sent,omitzero"`
+	TruncatePosition int64           `json:"truncate_position,omitzero,string"` // its LSN, or its position in the binlog
+
+	Resynced segments.Millis `json:"resynced,omitzero"` // Sent, of the events that a resync has read
 
 	HasColumnDeletes bool `json:"column_deletes,omitzero"` // a delete event has come while a column gave the event times
 	HasOrderingIDs   bool `json:"ordering_ids,omitzero"`   // a change id has a negative LSN
@@ -27,6 +30,7 @@ func (t StreamTimes) Join(other StreamTimes) StreamTimes {
 		Snapshot: max(t.Snapshot, other.Snapshot), Commit: max(t.Commit, other.Commit),
 		Sent: max(t.Sent, other.Sent), Binlog: max(t.Binlog, other.Binlog),
 		Truncate: max(t.Truncate, other.Truncate), TruncateSent: max(t.TruncateSent, other.TruncateSent),
+		TruncatePosition: max(t.TruncatePosition, other.TruncatePosition), Resynced: max(t.Resynced, other.Resynced),
 		HasColumnDeletes: t.HasColumnDeletes || other.HasColumnDeletes, HasOrderingIDs: t.HasOrderingIDs || other.HasOrderingIDs,
 	}
 }

@@ -58,6 +58,7 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 	e.takeLogs(m, taken)
 	e.takeFeatures(m)
 	m.StreamTimes = m.StreamTimes.Join(e.From.StreamTimes)
+	m.StreamTimes.Resynced = max(m.StreamTimes.Resynced, e.From.StreamTimes.Sent)
 	var erasures []change[Erasure]
 	for _, erasure := range e.Erasures {
 		erasures = append(erasures, put(erasure))

@@ -273,8 +273,8 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record, pair *pair) error 
 		isFull = a.isFull() // a rebase makes the segment again
 	}
 	staysInSegment := pair.holds(rec, isFull)
-	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows()) {
-		return a.commit(ctx) // Draft.Truncate must see all that came before
+	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows() || a.input.isBatched) {
+		return a.commit(ctx) // Draft.Truncate must see all that came before, and the next input of a batch would replace what it notes
 	}
 	if rec.IsChange && len(a.tail.txns.Aborts) > 0 && a.tail.opensEntry(rec) {
 		return a.commit(ctx) // the stage looks up earlier rows in the topic, which must hide the aborted ones

@@ -58,7 +58,7 @@ func (h *holding) differsFrom(m *segments.Message) bool {
 
 var verdictReasons = [...]string{
 	olderTies:        "has replaced a row with the same time, which is newer if its transaction commits",
-	mayBeOlder:       "has come late, and has replaced a row or a delete that may be newer",
+	mayBeOlder:       "seems to have come late, and has replaced a row or a delete that may be newer",
 	olderWins:        "has come late, and has replaced a newer change that has an earlier time",
 	newerLoses:       "has lost to an older change that has a later time",
 	losesToSnapshot:  "was sent after a snapshot, but has lost to a row that may lack it, because the connector has given that row a later time",

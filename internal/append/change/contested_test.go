@@ -3,8 +3,11 @@ package change_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -24,17 +27,18 @@ func TestChangeIDsBreakTies(t *testing.T) {
 		events []event
 		want   string
 	}{
-		"an update":                   {[]event{update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
-		"a delete and its null":       {[]event{insert(2, 1, "B").at(1), remove(1, 1), null(1)}, "1=B"},
-		"an insert that has waited":   {[]event{insert(1, 1, "A"), remove(3, 1).at(2), null(1), insert(2, 1, "B")}, "1=B"},
-		"a TRUNCATE":                  {[]event{insert(2, 1, "B").at(1), truncate(1)}, "1=B"},
-		"a part that comes again":     {[]event{update(1, 1, "A"), update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
-		"an unsent column after it":   {[]event{update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)}, "1=B"},
-		"in a binlog":                 {ofMySQL(update(2, 1, "B").at(1), update(1, 1, "A")), "1=B"},
-		"a delete in a binlog":        {ofMySQL(remove(2, 1).at(1), insert(1, 1, "A")), ""},
-		"by the time of sending":      {withoutLSNs(update(2, 1, "B").at(1).sent(21), update(1, 1, "A").sent(20)), "1=B"},
-		"an insert before its delete": {[]event{remove(2, 1).at(1).sent(21), insert(1, 1, "A").sent(20)}, ""},
-		"without ids":                 {withoutLSNs(update(2, 1, "B").at(1), update(1, 1, "A")), "1=A"},
+		"an update":                      {[]event{update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
+		"a delete and its null":          {[]event{insert(2, 1, "B").at(1), remove(1, 1), null(1)}, "1=B"},
+		"an insert that has waited":      {[]event{insert(1, 1, "A"), remove(3, 1).at(2), null(1), insert(2, 1, "B")}, "1=B"},
+		"a TRUNCATE":                     {[]event{insert(2, 1, "B").at(1), truncate(1)}, "1=B"},
+		"a part that comes again":        {[]event{update(1, 1, "A"), update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
+		"an unsent column after it":      {[]event{update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)}, "1=B"},
+		"in a binlog":                    {ofMySQL(update(2, 1, "B").at(1), update(1, 1, "A")), "1=B"},
+		"a delete in a binlog":           {ofMySQL(remove(2, 1).at(1), insert(1, 1, "A")), ""},
+		"by the time of sending":         {withoutLSNs(update(2, 1, "B").at(1).sent(21), update(1, 1, "A").sent(20)), "1=B"},
+		"an insert before its delete":    {[]event{remove(2, 1).at(1).sent(21), insert(1, 1, "A").sent(20)}, ""},
+		"after a move to another server": {[]event{update(1, 1, "A").inBinlog(900).sent(20), update(2, 1, "B").at(1).inBinlog(3).sent(90)}, "1=B"},
+		"without ids":                    {withoutLSNs(update(2, 1, "B").at(1), update(1, 1, "A")), "1=A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inEachLayout(t, byEventTime, c.events, func(to *topic) {
@@ -100,23 +104,40 @@ func TestATimeThatContradictsTheOrderOfEventsIsADoubt(t *testing.T) {
 		events []event
 		want   bool
 	}{
-		"a statement has waited":          {ofMySQL(update(5, 1, "A"), update(6, 1, "B").at(4)), true},
-		"it is overtaken":                 {ofMySQL(update(6, 1, "B").at(4).sent(21), update(5, 1, "A").sent(20)), true},
-		"it has waited for another row":   {ofMySQL(update(5, 2, "A"), update(6, 1, "B").at(4)), false},
-		"a row outlives a TRUNCATE":       {[]event{insert(1, 2, "A"), truncate(3), insert(2, 1, "B")}, true},
-		"the TRUNCATE has found no rows":  {[]event{truncate(3), insert(2, 1, "B")}, true},
-		"the TRUNCATE has found its key":  {[]event{insert(1, 1, "A"), truncate(3), update(2, 1, "B")}, false},
-		"a row follows a TRUNCATE":        {[]event{insert(1, 2, "A"), truncate(3), insert(4, 1, "B").at(3)}, false},
-		"a row undoes a delete":           {[]event{insert(1, 1, "A").inColumn(1), remove(3, 1), null(1), update(2, 1, "B").inColumn(2)}, true},
-		"the delete has found no row":     {[]event{remove(3, 1), null(1), insert(1, 1, "A").inColumn(1)}, true},
-		"a new row has an earlier column": {[]event{insert(1, 1, "A").inColumn(5), remove(2, 1), null(1), insert(3, 1, "B").inColumn(4)}, true},
-		"a deleted row comes again":       {[]event{insert(1, 1, "A").inColumn(1), update(2, 1, "B").inColumn(2), remove(3, 1), insert(1, 1, "A").inColumn(1)}, false},
-		"a column goes back":              {[]event{insert(1, 1, "A").inColumn(5), update(2, 1, "B").inColumn(4)}, false},
+		"a statement has waited":                        {ofMySQL(update(5, 1, "A"), update(6, 1, "B").at(4)), true},
+		"it is overtaken":                               {ofMySQL(update(6, 1, "B").at(4).sent(21), update(5, 1, "A").sent(20)), true},
+		"it has waited for another row":                 {ofMySQL(update(5, 2, "A"), update(6, 1, "B").at(4)), false},
+		"a row outlives a TRUNCATE":                     {[]event{insert(1, 2, "A"), truncate(3), insert(2, 1, "B")}, true},
+		"the TRUNCATE has found no rows":                {[]event{truncate(3), insert(2, 1, "B")}, true},
+		"the TRUNCATE has found its key":                {[]event{insert(1, 1, "A"), truncate(3), update(2, 1, "B")}, false},
+		"a row follows a TRUNCATE":                      {[]event{insert(1, 2, "A"), truncate(3), insert(4, 1, "B").at(3)}, false},
+		"a row undoes a delete":                         {[]event{insert(1, 1, "A").inColumn(1), remove(3, 1), null(1), update(2, 1, "B").inColumn(2)}, true},
+		"the delete has found no row":                   {[]event{remove(3, 1), null(1), insert(1, 1, "A").inColumn(1)}, true},
+		"a new row has an earlier column":               {[]event{insert(1, 1, "A").inColumn(5), remove(2, 1), null(1), insert(3, 1, "B").inColumn(4)}, true},
+		"a deleted row comes again":                     {[]event{insert(1, 1, "A").inColumn(1), update(2, 1, "B").inColumn(2), remove(3, 1), insert(1, 1, "A").inColumn(1)}, false},
+		"only a commit time says that a delete is late": {withoutLSNs(insert(3, 1, "A").inColumn(1), remove(4, 1).at(2)), true},
+		"a row of the same time outlives a TRUNCATE":    {ofMySQL(truncate(3).at(1), insert(2, 1, "B").at(1)), true},
+		"a column goes back":                            {[]event{insert(1, 1, "A").inColumn(5), update(2, 1, "B").inColumn(4)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inEachLayout(t, byEventTime, c.events, func(to *topic) { to.wantDoubt(manifest.DoubtMisleadingTime, c.want) })
 		})
 	}
+}
+
+func TestAnEventOfALaggingPartitionIsNotOlderThanABaseLoad(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.settings.Format = format.Settings{Name: format.NDJSON, Key: "id", EventTime: "at"}
+	_, err := ingest.Run(t.Context(), to.Topic.Topic, strings.NewReader(insert(1, 1, "A").inColumn(1).row()+"\n"), to.settings)
+	to.Must(err)
+	key := string(to.Originals()[0].Key)
+
+	to.settings.Format = format.Settings{Name: format.Debezium, EventTime: "at"}
+	to.send(insert(3, 2, "B").inColumn(3).sent(30))
+	_, err = ingest.Run(t.Context(), to.Topic.Topic, strings.NewReader(strings.Replace(remove(2, 1).sent(20).String(), `{"id":1}`, key, 1)+"\n"), to.settings)
+	to.Must(err)
+	to.wantRows("2=B")
+	to.wantDoubt(manifest.DoubtMisleadingTime, false)
 }
 
 func TestOnlyATopicInEventOrderHasOrderingIDs(t *testing.T) {

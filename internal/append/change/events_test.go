@@ -69,6 +69,11 @@ func withoutLSNs(events ...event) []event {
 	return events
 }
 
+func (e event) inBinlog(file int) event {
+	e.binlogFile = file
+	return e
+}
+
 func ofMySQL(events ...event) []event {
 	for i := range events {
 		events[i].binlogFile = 1

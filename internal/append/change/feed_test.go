@@ -28,6 +28,9 @@ type feed struct {
 	table    map[int]string
 	readAt   int // the step up to which the snapshot rows have all changes
 
+	rotatesAt int  // the step from which MySQL writes another binlog file
+	hasMoved  bool // that file is of another server, and has a smaller number
+
 	hasRestart bool // the connector sends some events again
 	isOrdered  bool // the events arrive as they were sent
 	goesBack   bool // a change has an earlier time than the one before it, in the database
@@ -41,7 +44,7 @@ func drawFeed(random *rand.Rand) *feed {
 	}
 	rows := f.drawChanges(random)
 	f.sent = slices.Insert(f.sent, random.IntN(f.readAt+1), rows) // the stream may lag behind the snapshot
-	if oneIn(2) {
+	if oneIn(2) && !f.hasMoved {
 		f.hasRestart = true
 		restart := 1 + random.IntN(len(f.sent))
 		again := slices.DeleteFunc(slices.Clone(f.sent[random.IntN(restart):restart]), isOfSnapshot)
@@ -52,6 +55,9 @@ func drawFeed(random *rand.Rand) *feed {
 		for j := range f.sent[i] {
 			if f.sendsAtOnce > 0 {
 				f.sent[i][j].sentAt = 100 + i/f.sendsAtOnce
+			}
+			if f.hasMoved && f.sent[i][j].step >= f.rotatesAt {
+				f.sent[i][j].sentAt += 1000
 			}
 		}
 	}
@@ -77,7 +83,9 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 	if !f.hasColumnTime && oneIn(2) {
 		f.readAt = 1 + random.IntN(last)
 	}
-	rotatesAt, mayGoBack := 1+random.IntN(2*last), oneIn(3)
+	f.rotatesAt = 1 + random.IntN(2*last)
+	f.hasMoved = f.database == "mysql" && f.sendsAtOnce > 0 && f.readAt == 0 && oneIn(3)
+	mayGoBack := oneIn(3)
 	column := make(map[int]int) // of each key's last row
 	for step, time := 1, 1; step <= last; step++ {
 		if !oneIn(2) {
@@ -101,19 +109,25 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 
 		switch f.database {
 		case "postgres":
-			if e.op == "c" && oneIn(3) { // it has waited for the delete of its key, and was logged before that
+			// An insert locks its table before it is logged, so it cannot wait for a TRUNCATE.
+			followsTruncate := step > 1 && f.sent[step-2][0].op == "t"
+			if e.op == "c" && oneIn(3) && !followsTruncate { // it has waited for the delete of its key, and was logged before that
 				e.loggedEarlier = 15
 			}
 		case "mysql":
-			e.binlogFile = 1
-			if step >= rotatesAt {
-				e.binlogFile, e.loggedEarlier = 2, 10*rotatesAt
+			e.binlogFile = 5
+			if step >= f.rotatesAt {
+				e.binlogFile, e.loggedEarlier = 6, 10*f.rotatesAt
 			}
-			if mayGoBack && !f.hasColumnTime && e.op != "t" && oneIn(4) { // the statement has waited for a lock
-				e.earlier, f.goesBack = e.earlier+1, true
+			if step >= f.rotatesAt && f.hasMoved {
+				e.binlogFile = 2
 			}
 		default:
 			e.noLSN = true
+		}
+		mayWait := f.database == "mysql" || (f.database == "other" && f.hasColumnTime)
+		if mayGoBack && mayWait && e.op != "t" && oneIn(4) { // the statement has waited for a lock
+			e.earlier, f.goesBack = e.earlier+1, true
 		}
 		if f.hasColumnTime && e.doc != "" {
 			column[id] = 10 + time
@@ -167,10 +181,10 @@ func (f *feed) hidesOrder(first, second event) bool {
 	case second.step >= first.step:
 		return false
 	case f.database == "mysql":
-		return (f.sendsAtOnce == 0 && second.time() > first.time()) || (first.op == "t" && isSentAlike && first.time() == second.time())
+		return f.sendsAtOnce == 0 && second.time() > first.time()
 	case f.database == "postgres" && first.lsn() < second.lsn():
 		return first.time() == second.time() || isSentAlike
-	case f.database == "postgres" && first.op != "d" && first.op != "t":
+	case f.database == "postgres" && first.op != "d" && (first.op != "t" || second.op == "d"):
 		return false
 	}
 	return isSentAlike && first.time() == second.time()
@@ -185,7 +199,8 @@ func (f *feed) mayBeDoubted() bool {
 	})
 	isTruncated := slices.ContainsFunc(f.arrivals, func(e event) bool { return e.op == "t" })
 	mayResendDelete := f.database == "other" && f.hasColumnTime && f.hasRestart // it then takes the time of a newer row
-	return f.goesBack || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated))
+	mayDisagree := f.hasMoved || (f.hasRestart && f.database != "postgres") // the log and the times of sending
+	return f.goesBack || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
 }
 
 // store sends the feed to a new topic, with a cut after one event in some, or with none for 0.
@@ -279,7 +294,7 @@ func TestEventsInAnyOrderGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 		}
 	})
 	t.Logf("of %d tables, %d were right and %d suspect", seeds, right, suspect)
-	if seeds >= 100 && (right < seeds*2/3 || suspect == 0) {
+	if seeds >= 100 && (right < seeds/2 || suspect == 0) {
 		t.Errorf("only %d tables were right, and %d suspect", right, suspect)
 	}
 }

@@ -86,7 +86,7 @@ func (s *streamSpan) addLSN(id segments.ChangeID, key []byte) {
 
 // mayPredateTruncate reports whether predatesTruncate can hold for a row, given the times of the last TRUNCATE.
 func (s *streamSpan) mayPredateTruncate(last manifest.StreamTimes) bool {
-	return (s.firstMade.Valid && s.firstMade.V < last.Truncate) || (s.start.Sent != 0 && s.start.Sent < last.TruncateSent)
+	return (s.firstMade.Valid && s.firstMade.V <= last.Truncate) || (s.start.Sent != 0 && s.start.Sent < last.TruncateSent)
 }
 
 // mayHoldKeys reports whether findContested may have to hold the keys of the segment in memory, if it follows some events.
@@ -190,7 +190,8 @@ func throughCommit(rows iter.Seq2[order.Row, error], time segments.Millis) iter.
 func (d *draft) noteTruncate(rec *appender.Record) {
 	row := recordRowOf(rec, &rec.Messages[0])
 	if d.rule.ByEvent() && isEvent(row) {
-		d.truncated = d.truncated.Join(manifest.StreamTimes{Truncate: row.Change.Time, TruncateSent: d.times.stream.sentAt(row)})
+		own := manifest.StreamTimes{Truncate: row.Change.Time, TruncateSent: d.times.stream.sentAt(row), TruncatePosition: logPosition(row.Change)}
+		d.truncated = d.truncated.Join(own)
 	}
 }
 

@@ -23,7 +23,7 @@ type verdict uint8
 const (
 	agrees     verdict = iota
 	olderTies          // the event is older, and would win because it has come later
-	mayBeOlder         // it has come late, and the winner has no id that could tell, as a row of a resync has none
+	mayBeOlder         // it seems to have come late, but nothing proves that it is older than the winner
 	olderWins
 	newerLoses
 
@@ -101,9 +101,9 @@ func (s *stream) verdictOn(row, held order.Row) verdict {
 		return newerLoses
 	case row.Time.Before(held.Time):
 		return agrees
-	case ties && p.isOlder():
+	case ties && p.age() == older:
 		return olderTies
-	case ties && held.Change.LSN == 0 && p.sent == sentEarlier, p.meetsHiddenDelete() && s.isLate(p):
+	case ties && (p.age() == perhapsOlder || s.mayPredateResync(p)), p.meetsHiddenDelete() && s.isLate(p):
 		return mayBeOlder
 	case !ties && p.winsThoughOlder():
 		return olderWins
@@ -118,6 +118,11 @@ func (s *stream) mayLoseToSnapshot(row, held order.Row) bool {
 	mayBeSnapshotRow := !held.Deletes && !isLogged(held.Change) && s.times.Snapshot != 0 && held.Time.Millis <= s.times.Snapshot
 	wasSentLater := s.sentAt(row) != 0 && row.Published >= held.Published
 	return mayBeSnapshotRow && wasSentLater && isLogged(row.Change) && row.Timing == record.TimingOfRecord
+}
+
+// mayPredateResync reports whether the winner may be the row that a resync has made of the event and later ones. It has no id.
+func (s *stream) mayPredateResync(p pair) bool {
+	return p.held.Change.LSN == 0 && p.sent == sentEarlier && p.row.Published < s.times.Resynced
 }
 
 // isLate reports whether an event lies behind the stream, and is not being sent again.
@@ -138,8 +143,13 @@ func (s *stream) predatesTruncate(row order.Row) bool {
 	if isLogged(row.Change) && made > s.times.Truncate { // the TRUNCATE was sent again
 		return false
 	}
-	return wasSentBefore || (made != 0 && made < s.times.Truncate && !wasSentAfter)
+	position := logPosition(row.Change)
+	wasMadeBefore := made < s.times.Truncate || (made == s.times.Truncate && position != 0 && position < s.times.TruncatePosition)
+	return wasSentBefore || (made != 0 && wasMadeBefore && !wasSentAfter)
 }
+
+// logPosition returns the position of a change in the log of Postgres or MySQL, or 0.
+func logPosition(id segments.ChangeID) int64 { return max(id.LSN, record.BinlogPosition(id)) }
 
 // pair is an event and the winner of its key.
 type pair struct {
@@ -170,8 +180,6 @@ func (s *stream) pairOf(row, held order.Row) pair {
 	return p
 }
 
-func (p *pair) wasNotSentLater() bool { return p.sent == sentEarlier || p.sent == sentTogether }
-
 // meetsHiddenDelete reports whether the winner is the null of a delete that has found no row. Both lack a time, so the null has won.
 func (p *pair) meetsHiddenDelete() bool {
 	isNull := p.held.Change.LSN == 0 && p.held.Published != 0
@@ -198,36 +206,58 @@ func (p *pair) compareCommits() int {
 	return cmp.Compare(id.Time, other.Time)
 }
 
-// isOlder reports whether the event is older than the winner, or will be sent again.
-func (p *pair) isOlder() bool {
+// age is what the witnesses say of an event, compared with the winner.
+type age uint8
+
+const (
+	notOlder     age = iota
+	perhapsOlder     // the witnesses disagree, or the only one is unreliable
+	older            // or it will be sent again
+)
+
+func (p *pair) age() age {
 	id, other := p.row.Change, p.held.Change
-	byCommit, byBinlog := p.compareCommits(), p.compareInBinlog()
 	switch {
 	case other.LSN == 0:
-		return false
-	case id == other: // the copy that was sent last must stay, for the comparison with later arrivals
-		return p.sent == sentEarlier
-	case p.isOfPostgres() && byCommit != 0:
-		return byCommit < 0 && (id.LSN < other.LSN || p.sent == sentEarlier)
+		return notOlder
+	case id == other && p.sent == sentEarlier: // the copy that was sent last must stay, for the comparison with later arrivals
+		return older
 	case p.isOfPostgres():
-		mayHaveWaited := !p.row.Deletes && p.held.Deletes && p.sent != sentEarlier
-		return id.Time != 0 && id.Time == other.Time && id.LSN < other.LSN && !mayHaveWaited
-	case byBinlog != 0:
-		isConfirmed := (id.Time != 0 && byCommit <= 0) || p.wasNotSentLater()
-		return byBinlog < 0 && isConfirmed
-	case byCommit != 0:
-		return byCommit < 0 && p.sent != sentLater
+		return p.ageInPostgres()
+	case p.sent == sentLater:
+		return notOlder
 	}
-	return p.sent == sentEarlier
+	byLog, byCommit := p.compareInBinlog(), p.compareCommits()
+	switch {
+	case byLog < 0 && (p.sent != sentUnknown || (id.Time != 0 && byCommit <= 0)):
+		return older
+	case byLog == 0 && p.sent == sentEarlier && byCommit <= 0:
+		return older
+	case byLog < 0, p.sent == sentEarlier, byLog == 0 && byCommit < 0:
+		return perhapsOlder
+	}
+	return notOlder
+}
+
+// ageInPostgres trusts an LSN only together with a commit time.
+func (p *pair) ageInPostgres() age {
+	id, other := p.row.Change, p.held.Change
+	wasCommittedBefore := p.compareCommits() < 0 && (id.LSN < other.LSN || p.sent == sentEarlier)
+	mayHaveWaited := !p.row.Deletes && p.held.Deletes && p.sent != sentEarlier
+	wasLoggedBefore := id.Time != 0 && id.Time == other.Time && id.LSN < other.LSN && !mayHaveWaited
+	if wasCommittedBefore || wasLoggedBefore {
+		return older
+	}
+	return notOlder
 }
 
 // winsThoughOlder is for an event that has a later event time than the winner.
 func (p *pair) winsThoughOlder() bool {
 	if p.row.Timing == record.TimingOfColumn {
-		return p.meetsColumnDelete && p.sent != sentLater && p.isOlder()
+		return p.meetsColumnDelete && p.sent != sentLater && p.age() != notOlder
 	}
 	isSnapshotRow := p.row.Change.LSN == record.SnapshotLSN && isLogged(p.held.Change)
-	return (isSnapshotRow || p.compareInBinlog() < 0) && p.wasNotSentLater() && p.isOlder()
+	return (isSnapshotRow || p.compareInBinlog() < 0) && p.sent != sentUnknown && p.age() == older
 }
 
 // losesThoughNewer is for an event that has an earlier event time than the winner.

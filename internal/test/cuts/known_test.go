@@ -91,6 +91,26 @@ func TestANullAfterATruncateIsNoFurtherEvent(t *testing.T) {
 	w.Equal("the messages", len(w.outcome("").log), 2)
 }
 
+func TestATruncateWithoutRowsIsRememberedAmongSmallFiles(t *testing.T) {
+	w := newWorld(t, "format: debezium, set: {order: event_time}")
+	w.put("data/2.json", []byte(eventLine("t", "a", 0, 5)+"\n"))
+	w.syncs("3.json", []string{eventLine("c", "a", 2, 9)}, "2=9")
+	w.syncs("1.json", []string{eventLine("c", "a", 1, 1)}, "1=1 2=9", manifest.DoubtMisleadingTime)
+}
+
+func TestAnEventThatTiesWithTheRowOfAResyncIsADoubt(t *testing.T) {
+	event := func(n int) string {
+		const layout = `{"key":{"id":1},"value":{"op":"u","after":{"id":1,"n":%d},"ts_ms":%d,"source":{"connector":"oracle","ts_ms":%d}}}`
+		return fmt.Sprintf(layout, n, begin+n, begin)
+	}
+	w := newWorld(t, "format: debezium, set: {order: position}")
+	w.syncs("2.json", []string{event(2), event(1)}, "1=1")
+	w.Text = strings.Replace(w.Text, "position", "event_time", 1)
+	w.SyncWith(pipeline.Env{Resync: "t"}, "")
+	w.has("n", "1=2")
+	w.syncs("3.json", []string{event(1)}, "1=1", manifest.DoubtMisleadingTime)
+}
+
 func TestTheNullOfALateDeleteKeepsTheNewerRow(t *testing.T) {
 	w := newWorld(t, "format: debezium, set: {order: event_time}")
 	w.syncs("1.json", []string{eventLine("c", "a", 1, 9), eventLine("d", "a", 1, 5)}, "1=9")
