@@ -15,6 +15,8 @@ type StreamTimes struct {
 	TruncateSent     segments.Millis `json:"truncate_sent,omitzero"`
 	TruncatePosition int64           `json:"truncate_position,omitzero,string"` // its LSN, or its position in the binlog
 
+	// Imported is the time of an import that has become the publish time of an event, because that did not say when it was sent.
+	Imported segments.Millis `json:"imported,omitzero"`
 	Resynced segments.Millis `json:"resynced,omitzero"` // Sent, of the events that a resync has read
 
 	HasColumnDeletes bool `json:"column_deletes,omitzero"` // a delete event has come while a column gave the event times
@@ -30,7 +32,8 @@ func (t StreamTimes) Join(other StreamTimes) StreamTimes {
 		Snapshot: max(t.Snapshot, other.Snapshot), Commit: max(t.Commit, other.Commit),
 		Sent: max(t.Sent, other.Sent), Binlog: max(t.Binlog, other.Binlog),
 		Truncate: max(t.Truncate, other.Truncate), TruncateSent: max(t.TruncateSent, other.TruncateSent),
-		TruncatePosition: max(t.TruncatePosition, other.TruncatePosition), Resynced: max(t.Resynced, other.Resynced),
+		TruncatePosition: max(t.TruncatePosition, other.TruncatePosition),
+		Imported:         max(t.Imported, other.Imported), Resynced: max(t.Resynced, other.Resynced),
 		HasColumnDeletes: t.HasColumnDeletes || other.HasColumnDeletes, HasOrderingIDs: t.HasOrderingIDs || other.HasOrderingIDs,
 	}
 }

@@ -47,6 +47,8 @@ type Appender struct {
 	earlyPuts   []*objects // of parts
 	sawConflict bool       // so uploads no longer overlap with reading
 
+	hasDatedEvents bool // see HasDatedEvents
+
 	input *input
 }
 
@@ -318,6 +320,9 @@ func (a *Appender) addOrRefuse(ctx context.Context, rec *Record, ifNew error) er
 	}
 	if err := a.tail.learn(ctx, a.base, rec); err != nil {
 		return err
+	}
+	for i := range rec.Messages {
+		a.noteUndated(&rec.Messages[i])
 	}
 	if rec.Truncates != nil && !a.tail.has(rec) {
 		return a.truncate(ctx, rec)

@@ -183,6 +183,7 @@ func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
 	for row := range rows {
 		rec.Line, rec.Event, message.PublishTime = b.Lines[row], b.EventOf(row), record.Untimed
 		b.Rows.Header(row, message)
+		a.noteUndated(message)
 		if message.PublishTime == record.Untimed {
 			message.PublishTime = a.tail.now
 		}

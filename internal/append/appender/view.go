@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -21,6 +22,17 @@ func (a *Appender) Settings() manifest.Settings { return a.settings }
 
 // Now returns the start of the run, which is the publish time of the messages that bring none.
 func (a *Appender) Now() time.Time { return a.now }
+
+// HasDatedEvents reports whether a run has given its start as the publish time to a message with a change id. Until then, such a message
+// with that time has brought it itself, as one of a busy broker may well do.
+func HasDatedEvents(a *Appender) bool { return a.hasDatedEvents }
+
+// noteUndated takes a message before it gets its publish time.
+func (a *Appender) noteUndated(m *segments.Message) {
+	if m.PublishTime == record.Untimed && m.Change.LSN != 0 {
+		a.hasDatedEvents = true
+	}
+}
 
 // Line returns the highest Record.Line that was added, found to be a duplicate, or rejected.
 func (a *Appender) Line() int64 { return a.input.line }

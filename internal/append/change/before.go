@@ -17,7 +17,8 @@ type message struct {
 	exactness segments.Exactness
 
 	// What a verdict needs.
-	isEvent    bool              // only for a row of the segment
+	isChange   bool              // only for a row of the segment
+	timing     record.Timing     // likewise
 	orderID    segments.ChangeID // unlike id, it may be an ordering id
 	published  segments.Millis
 	latestSent segments.Millis // of the stream before a row of the segment

@@ -161,7 +161,8 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 	}
 	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs, rows.HasUndecided)
 	c.held.hasWholeRows = hasWholeRows
-	before := stream{times: d.storedTimes(rows.Base), runTime: d.times.stream.runTime}
+	before := stream{times: d.storedTimes(rows.Base), runClock: d.times.stream.runClock}
+	before.times.Imported = max(before.times.Imported, d.times.stream.times.Imported) // as in findContested
 	c.held.contest.stream, c.unsent.stream = before, before
 	for _, key := range contested {
 		c.held.want([]byte(key))

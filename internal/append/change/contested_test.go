@@ -9,6 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 func (e event) sent(step int) event {
@@ -27,18 +28,20 @@ func TestChangeIDsBreakTies(t *testing.T) {
 		events []event
 		want   string
 	}{
-		"an update":                      {[]event{update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
-		"a delete and its null":          {[]event{insert(2, 1, "B").at(1), remove(1, 1), null(1)}, "1=B"},
-		"an insert that has waited":      {[]event{insert(1, 1, "A"), remove(3, 1).at(2), null(1), insert(2, 1, "B")}, "1=B"},
-		"a TRUNCATE":                     {[]event{insert(2, 1, "B").at(1), truncate(1)}, "1=B"},
-		"a part that comes again":        {[]event{update(1, 1, "A"), update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
-		"an unsent column after it":      {[]event{update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)}, "1=B"},
-		"in a binlog":                    {ofMySQL(update(2, 1, "B").at(1), update(1, 1, "A")), "1=B"},
-		"a delete in a binlog":           {ofMySQL(remove(2, 1).at(1), insert(1, 1, "A")), ""},
-		"by the time of sending":         {withoutLSNs(update(2, 1, "B").at(1).sent(21), update(1, 1, "A").sent(20)), "1=B"},
-		"an insert before its delete":    {[]event{remove(2, 1).at(1).sent(21), insert(1, 1, "A").sent(20)}, ""},
-		"after a move to another server": {[]event{update(1, 1, "A").inBinlog(900).sent(20), update(2, 1, "B").at(1).inBinlog(3).sent(90)}, "1=B"},
-		"without ids":                    {withoutLSNs(update(2, 1, "B").at(1), update(1, 1, "A")), "1=A"},
+		"an update":                          {[]event{update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
+		"a delete and its null":              {[]event{insert(2, 1, "B").at(1), remove(1, 1), null(1)}, "1=B"},
+		"an insert that has waited":          {[]event{insert(1, 1, "A"), remove(3, 1).at(2), null(1), insert(2, 1, "B")}, "1=B"},
+		"a TRUNCATE":                         {[]event{insert(2, 1, "B").at(1), truncate(1)}, "1=B"},
+		"a part that comes again":            {[]event{update(1, 1, "A"), update(2, 1, "B").at(1), update(1, 1, "A")}, "1=B"},
+		"an unsent column after it":          {[]event{update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)}, "1=B"},
+		"in a binlog":                        {ofMySQL(update(2, 1, "B").at(1), update(1, 1, "A")), "1=B"},
+		"a delete in a binlog":               {ofMySQL(remove(2, 1).at(1), insert(1, 1, "A")), ""},
+		"by the time of sending":             {withoutLSNs(update(2, 1, "B").at(1).sent(21), update(1, 1, "A").sent(20)), "1=B"},
+		"an insert before its delete":        {[]event{remove(2, 1).at(1).sent(21), insert(1, 1, "A").sent(20)}, ""},
+		"an unsent column in a binlog":       {ofMySQL(update(2, 1, "B").at(1), update(1, 1, "A"), update(3, 1, unsent)), "1=B"},
+		"a winner without a time of sending": {withoutLSNs(insert(1, 1, "A"), insert(3, 2, "B").sent(30), update(2, 1, "C").at(1).sent(20)), "1=C, 2=B"},
+		"after a move to another server":     {[]event{update(1, 1, "A").inBinlog(900).sent(20), update(2, 1, "B").at(1).inBinlog(3).sent(90)}, "1=B"},
+		"without ids":                        {withoutLSNs(update(2, 1, "B").at(1), update(1, 1, "A")), "1=A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inEachLayout(t, byEventTime, c.events, func(to *topic) {
@@ -117,6 +120,8 @@ func TestATimeThatContradictsTheOrderOfEventsIsADoubt(t *testing.T) {
 		"a deleted row comes again":                     {[]event{insert(1, 1, "A").inColumn(1), update(2, 1, "B").inColumn(2), remove(3, 1), insert(1, 1, "A").inColumn(1)}, false},
 		"only a commit time says that a delete is late": {withoutLSNs(insert(3, 1, "A").inColumn(1), remove(4, 1).at(2)), true},
 		"a row of the same time outlives a TRUNCATE":    {ofMySQL(truncate(3).at(1), insert(2, 1, "B").at(1)), true},
+		"a delete is sent before a snapshot row":        {[]event{snapshot(1, 1, "A").inColumn(1).sent(30), remove(9, 1).sent(29)}, true},
+		"a statement has waited for a TRUNCATE":         {ofMySQL(truncate(3).sent(20), insert(4, 1, "B").at(2).sent(20)), false},
 		"a column goes back":                            {[]event{insert(1, 1, "A").inColumn(5), update(2, 1, "B").inColumn(4)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -138,6 +143,13 @@ func TestAnEventOfALaggingPartitionIsNotOlderThanABaseLoad(t *testing.T) {
 	to.Must(err)
 	to.wantRows("2=B")
 	to.wantDoubt(manifest.DoubtMisleadingTime, false)
+}
+
+func TestAnEventThatWasSentAtTheStartOfItsImportKeepsItsTimeOfSending(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	now := int(segments.MillisOf(to.Now) - timeOf(0))
+	to.send(withoutLSNs(update(2, 1, "B").at(1).sent(21), insert(3, 2, "C").sent(now), update(1, 1, "A").sent(20))...)
+	to.wantRows("1=B, 2=C")
 }
 
 func TestOnlyATopicInEventOrderHasOrderingIDs(t *testing.T) {

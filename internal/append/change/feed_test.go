@@ -23,6 +23,9 @@ type feed struct {
 	hasTransactions bool // each event is in a transaction of its own, in message lines
 	sendsAtOnce     int  // how many events share a time of sending; 0 if they have none
 
+	timesFrom int  // so many events at the beginning have none either
+	hasJitter bool // the connector's clock goes back now and then
+
 	sent     [][]event // in the order of the connector; a delete is together with its null
 	arrivals []event
 	table    map[int]string
@@ -50,11 +53,19 @@ func drawFeed(random *rand.Rand) *feed {
 		again := slices.DeleteFunc(slices.Clone(f.sent[random.IntN(restart):restart]), isOfSnapshot)
 		f.sent = slices.Concat(f.sent[:restart], again, f.sent[restart:])
 	}
+	if f.sendsAtOnce > 0 && !f.hasMoved && oneIn(6) {
+		f.timesFrom = random.IntN(len(f.sent))
+	}
+	f.hasJitter = f.sendsAtOnce > 0 && !f.hasRestart && f.readAt == 0 && oneIn(6)
 	for i := range f.sent {
 		f.sent[i] = slices.Clone(f.sent[i])
+		clock := 100
+		if f.hasJitter && oneIn(3) {
+			clock -= 3
+		}
 		for j := range f.sent[i] {
-			if f.sendsAtOnce > 0 {
-				f.sent[i][j].sentAt = 100 + i/f.sendsAtOnce
+			if f.sendsAtOnce > 0 && i >= f.timesFrom {
+				f.sent[i][j].sentAt = clock + i/f.sendsAtOnce
 			}
 			if f.hasMoved && f.sent[i][j].step >= f.rotatesAt {
 				f.sent[i][j].sentAt += 1000
@@ -153,41 +164,41 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 
 func isOfSnapshot(events []event) bool { return len(events) == 0 || events[0].op == "r" }
 
-// mayMislead reports whether the feed has one of the undetected cases of docs/reference/cdc.md.
-func (f *feed) mayMislead() bool {
-	for i, e := range f.arrivals {
-		for _, before := range f.arrivals[:i] {
-			isOfOneKey := before.id == e.id || before.op == "t" || e.op == "t"
-			if isOfOneKey && before.op != "" && e.op != "" && f.hidesOrder(before, e) {
-				return true
-			}
+// mayMislead reports whether the events of a key have one of the undetected cases of docs/reference/cdc.md.
+func (f *feed) mayMislead(id int) bool {
+	events := slices.DeleteFunc(slices.Clone(f.arrivals), func(e event) bool { return e.op == "" || (e.id != id && e.op != "t") })
+	for i, e := range events {
+		if slices.ContainsFunc(events[:i], func(before event) bool { return f.hidesOrder(before, e) }) {
+			return true
 		}
 	}
 	return false
 }
 
-// hidesOrder reports whether nothing tells that the second of two arrivals is the older one, or that it must not lose.
+// hidesOrder reports whether nothing tells which of two arrivals is the newer one.
 func (f *feed) hidesOrder(first, second event) bool {
-	isSentAlike := first.sentAt == second.sentAt
+	isSentAlike := first.sentAt == second.sentAt || first.sentAt == 0 || second.sentAt == 0 || f.timesFrom > 0
+	isOvertaken, hasOneTime := second.step < first.step, first.time() == second.time()
+	older, newer := first, second
+	if isOvertaken {
+		older, newer = second, first
+	}
 	switch {
 	case first.op == "r" && second.op == "r":
 		return false
 	case first.op == "r":
-		return f.sendsAtOnce == 0 && (second.step <= f.readAt) != (second.time() < first.step)
+		return (first.sentAt == 0 || second.sentAt == 0 || f.hasJitter) && (second.step <= f.readAt) != (second.time() < first.step)
 	case second.op == "r":
-		return isSentAlike && (first.step <= f.readAt) != (first.time() <= second.step)
-	case f.goesBack && f.hasColumnTime && f.database != "mysql" && first.step < second.step:
-		return first.time() == second.time() && (f.database == "other" || second.lsn() < first.lsn())
-	case second.step >= first.step:
-		return false
+		return (isSentAlike || f.hasJitter) && (first.step <= f.readAt) != (first.time() <= second.step)
 	case f.database == "mysql":
-		return f.sendsAtOnce == 0 && second.time() > first.time()
-	case f.database == "postgres" && first.lsn() < second.lsn():
-		return first.time() == second.time() || isSentAlike
-	case f.database == "postgres" && first.op != "d" && (first.op != "t" || second.op == "d"):
-		return false
+		return isOvertaken && isSentAlike && older.time() > newer.time()
+	case f.database == "postgres":
+		hasWaited := newer.lsn() < older.lsn()
+		meetsDelete := isOvertaken && hasOneTime && newer.op == "d" && older.op != "d"
+		return (hasWaited && (isSentAlike || (f.hasColumnTime && f.goesBack))) || (meetsDelete && isSentAlike)
 	}
-	return isSentAlike && first.time() == second.time()
+	hasClockGoneBack := f.hasJitter && newer.sentAt < older.sentAt
+	return older.time() > newer.time() || hasClockGoneBack || (isSentAlike && hasOneTime && (isOvertaken || f.goesBack))
 }
 
 // mayBeDoubted reports whether the times of the feed can contradict the order of its events.
@@ -199,8 +210,9 @@ func (f *feed) mayBeDoubted() bool {
 	})
 	isTruncated := slices.ContainsFunc(f.arrivals, func(e event) bool { return e.op == "t" })
 	mayResendDelete := f.database == "other" && f.hasColumnTime && f.hasRestart // it then takes the time of a newer row
-	mayDisagree := f.hasMoved || (f.hasRestart && f.database != "postgres") // the log and the times of sending
-	return f.goesBack || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
+	hasWaited := f.database == "postgres" && slices.ContainsFunc(f.arrivals, func(e event) bool { return e.loggedEarlier > 0 })
+	mayDisagree := f.hasMoved || f.hasRestart || hasWaited // the log and the times of sending
+	return f.goesBack || f.hasJitter || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
 }
 
 // store sends the feed to a new topic, with a cut after one event in some, or with none for 0.
@@ -248,6 +260,20 @@ func (t *topic) sendInTransactions(number int, events []event) {
 	t.Must(err)
 }
 
+// wrongKeys returns the keys whose rows differ from those of the database.
+func (f *feed) wrongKeys(to *topic) (ids []int) {
+	docs := make(map[int]string)
+	for _, m := range to.rows() {
+		var row struct {
+			ID  int
+			Doc string
+		}
+		to.Must(json.Unmarshal(m.Value, &row))
+		docs[row.ID] = row.Doc
+	}
+	return slices.DeleteFunc([]int{1, 2}, func(id int) bool { return docs[id] == f.table[id] })
+}
+
 func (f *feed) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s, column %t, transactions %t, read at %d:", f.database, f.hasColumnTime, f.hasTransactions, f.readAt)
@@ -262,22 +288,18 @@ func TestEventsInAnyOrderGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 	right, suspect := 0, 0
 	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		f := drawFeed(random)
-		var want []string
-		for _, id := range slices.Sorted(maps.Keys(f.table)) {
-			want = append(want, fmt.Sprintf("%d=%s", id, f.table[id]))
-		}
-
 		whole := f.store(t, random, 0)
-		switch got := whole.describe(whole.rows()); {
-		case len(whole.Head().Doubts) > 0:
+		doubts, wrong := whole.Head().Doubts, f.wrongKeys(whole)
+		switch {
+		case len(doubts) > 0:
 			suspect++
-			if !f.mayBeDoubted() {
-				t.Fatalf("%s\nthe doubts are %v", f, whole.Head().Doubts)
+			if len(doubts) > 1 || doubts[0].Kind != manifest.DoubtMisleadingTime || !f.mayBeDoubted() {
+				t.Fatalf("%s\nthe doubts are %v", f, doubts)
 			}
-		case got == strings.Join(want, ", "):
+		case len(wrong) == 0:
 			right++
-		case !f.mayMislead():
-			t.Fatalf("%s\nthe rows are %q, and the database has %q", f, got, want)
+		case slices.ContainsFunc(wrong, func(id int) bool { return !f.mayMislead(id) }):
+			t.Fatalf("%s\nthe rows are %q, and the database has %v", f, whole.describe(whole.rows()), f.table)
 		}
 
 		outcome := func(to *topic) string {
@@ -288,6 +310,9 @@ func TestEventsInAnyOrderGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 			return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtMisleadingTime))
 		}
 		for _, oneIn := range []int{1, 3, 8} {
+			if f.timesFrom > 0 { // the times of the imports then decide which times of sending are trusted
+				break
+			}
 			if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
 				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", f, oneIn, got, want)
 			}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/append/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/topic/fold"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -77,7 +76,8 @@ func (u *unsent) setStoredTimes(k *key) {
 		if m.takesTime {
 			m.time = held.time
 		}
-		before := stream{times: manifest.StreamTimes{Sent: m.latestSent}, runTime: u.stream.runTime}
+		before := u.stream
+		before.times.Sent = m.latestSent
 		if before.verdictOn(m.asRow(), held.asRow()) == olderTies {
 			m.time = fold.JustBefore(m.time)
 		}
@@ -88,7 +88,7 @@ func (u *unsent) setStoredTimes(k *key) {
 }
 
 func (m *message) asRow() order.Row {
-	return order.Row{Time: m.time, Change: m.orderID, Published: m.published, Deletes: m.deletes, IsChange: m.isEvent}
+	return order.Row{Time: m.time, Change: m.orderID, Published: m.published, Deletes: m.deletes, IsChange: m.isChange, Timing: m.timing}
 }
 
 // correctLate comes after rowBefore, and changes the sources that have come late.

@@ -103,7 +103,7 @@ func (d *draft) storedTimes(base *manifest.Manifest) manifest.StreamTimes {
 func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) ([]string, error) {
 	span, stored := &d.times.stream, d.storedTimes(rows.Base)
 	edit.StreamTimes, edit.StreamStart = span.times.Join(d.truncated), span.start
-	all := stream{times: stored.Join(span.times), runTime: span.runTime} // held never has later times, so no key is missed
+	all := stream{times: stored.Join(span.times), runClock: span.runClock} // held never has later times, so no key is missed
 
 	comparesWithin := span.isDisordered || span.start.Overlaps(manifest.StreamTimes{Snapshot: all.times.Snapshot})
 	needsPass := comparesWithin || span.start.Overlaps(stored) || span.mayPredateTruncate(stored)
@@ -112,7 +112,7 @@ func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted t
 		return nil, nil
 	}
 
-	contested, before := make(map[string]bool), stream{times: stored, runTime: span.runTime}
+	contested, before := make(map[string]bool), stream{times: stored, runClock: span.runClock}
 	search := order.Contest{
 		Base: rows.Base, Rows: orderedRows(ctx, rows, aborted), ComparesWithin: comparesWithin,
 		Rivals: func(row order.Row) order.Rivals {

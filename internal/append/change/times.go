@@ -36,6 +36,7 @@ func (d *draft) checkTimes(rec *appender.Record, at segments.Position) {
 		d.run.Doubt(manifest.DoubtInput, "the event time at position %s seems to have another unit than the earlier numbers of the topic, "+
 			"and was read in theirs; the option time-format names the unit of an input", at)
 	}
+	times.stream.hasDatedEvents = appender.HasDatedEvents(d.run)
 	needsTime := d.rule.ByEvent() && rec.Timing != format.TimingUnchecked
 	for i := range rec.Messages {
 		m := &rec.Messages[i]

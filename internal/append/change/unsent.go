@@ -118,7 +118,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool)
 		return
 	}
 	m := new(messageOf(&row.Message, number))
-	m.takesTime, m.isEvent, m.latestSent = takesTime, isEvent(orderedRowOf(row)), u.stream.times.Sent
+	m.takesTime, m.isChange, m.timing, m.latestSent = takesTime, row.IsChange, row.Timing, u.stream.times.Sent
 	u.rows = append(u.rows, m)
 	if o := row.Omission; o != nil {
 		m.fill = &fill{message: m, Omission: o, own: k, hasColumnTime: row.Timing == format.TimingOfColumn}

@@ -41,8 +41,19 @@ const (
 
 // stream is what the events so far have shown.
 type stream struct {
-	times   manifest.StreamTimes
-	runTime segments.Millis // the publish time of a message whose input has none
+	times manifest.StreamTimes
+	runClock
+}
+
+// runClock tells the publish times that an import has given from those of its input.
+type runClock struct {
+	runTime        segments.Millis
+	hasDatedEvents bool // see appender.HasDatedEvents
+}
+
+func (c runClock) hasDated(row order.Row) bool {
+	mayLackTime := c.hasDatedEvents || row.Change.LSN == 0
+	return row.Published == record.Untimed || (row.Published == c.runTime && mayLackTime)
 }
 
 // isEvent reports whether a row is a change event or may be its null, and has come from its connector.
@@ -55,7 +66,7 @@ func isLogged(id segments.ChangeID) bool { return id.LSN != 0 && id.LSN != recor
 
 // sentAt returns when a row was sent, or 0 if it does not say.
 func (s *stream) sentAt(row order.Row) segments.Millis {
-	if row.Published == s.runTime || row.Published <= 0 || !isEvent(row) {
+	if s.hasDated(row) || row.Published <= 0 || !isEvent(row) {
 		return 0
 	}
 	return row.Published
@@ -68,6 +79,9 @@ func (s *stream) timesOf(row order.Row) (times manifest.StreamTimes, start manif
 		return times, manifest.StreamStart{Sent: s.sentAt(row)}
 	}
 	times.Sent, times.HasOrderingIDs = s.sentAt(row), id.LSN < 0
+	if s.hasDated(row) {
+		times.Imported = s.runTime
+	}
 	times.HasColumnDeletes = row.Deletes && row.Timing == record.TimingOfColumn
 	switch {
 	case isLogged(id): // a replayed change gets no verdict, but can win a tie
@@ -107,7 +121,7 @@ func (s *stream) verdictOn(row, held order.Row) verdict {
 		return mayBeOlder
 	case !ties && p.winsThoughOlder():
 		return olderWins
-	case s.predatesTruncate(row):
+	case s.predatesTruncate(row) && !(ties && s.wasSentAfterTruncate(row)): // what it ties with is going to be sent again, too
 		return survivesTruncate
 	}
 	return agrees
@@ -132,20 +146,26 @@ func (s *stream) isLate(p pair) bool {
 	return p.sent == sentEarlier || (p.sent != sentLater && isBehind)
 }
 
-// predatesTruncate reports whether a row is from before the last TRUNCATE. One that is sent again is followed by that TRUNCATE.
+// predatesTruncate reports whether a row is from before the last TRUNCATE. One that is merely sent again loses to the delete of its key.
 func (s *stream) predatesTruncate(row order.Row) bool {
-	if !isEvent(row) || row.Deletes {
+	last := &s.times
+	made, sent, position := row.Change.Time, s.sentAt(row), logPosition(row.Change)
+	switch {
+	case !isEvent(row), row.Deletes, isLogged(row.Change) && made > last.Truncate:
 		return false
-	}
-	made, sent := row.Change.Time, s.sentAt(row)
-	wasSentBefore := sent != 0 && sent < s.times.TruncateSent
-	wasSentAfter := s.times.TruncateSent != 0 && sent > s.times.TruncateSent
-	if isLogged(row.Change) && made > s.times.Truncate { // the TRUNCATE was sent again
+	case sent != 0 && sent < last.TruncateSent:
+		return true
+	case made == 0:
 		return false
+	case position == 0 || last.TruncatePosition == 0:
+		return made < last.Truncate
 	}
-	position := logPosition(row.Change)
-	wasMadeBefore := made < s.times.Truncate || (made == s.times.Truncate && position != 0 && position < s.times.TruncatePosition)
-	return wasSentBefore || (made != 0 && wasMadeBefore && !wasSentAfter)
+	mayHaveMoved := made == last.Truncate && s.wasSentAfterTruncate(row) // to another server
+	return position < last.TruncatePosition && !mayHaveMoved
+}
+
+func (s *stream) wasSentAfterTruncate(row order.Row) bool {
+	return s.times.TruncateSent != 0 && s.sentAt(row) > s.times.TruncateSent
 }
 
 // logPosition returns the position of a change in the log of Postgres or MySQL, or 0.
@@ -158,6 +178,8 @@ type pair struct {
 
 	// Under the option event-time, the column decides between two rows. A delete only has the time of the row that it has met.
 	meetsColumnDelete bool
+
+	meetsTruncate bool // the winner is a delete of the last TRUNCATE of Postgres, for which no insert waits after it is logged
 }
 
 // sending says when an event was sent, compared with the winner.
@@ -173,8 +195,11 @@ const (
 func (s *stream) pairOf(row, held order.Row) pair {
 	p := pair{row: row, held: held}
 	p.meetsColumnDelete = row.Timing == record.TimingOfColumn && held.Deletes && s.times.HasColumnDeletes
-	// The winner can have the time of its import. An event that follows all others is never earlier for that.
-	if sent := s.sentAt(row); sent != 0 {
+	p.meetsTruncate = held.Change.LSN > 0 && held.Change.LSN == s.times.TruncatePosition
+
+	// A winner without an id has the time of its import. An event that follows all others is never earlier for that.
+	mayLackTime := held.Change.LSN != 0 && held.Published <= s.times.Imported
+	if sent := s.sentAt(row); sent != 0 && !mayLackTime {
 		p.sent = [...]sending{sentEarlier, sentTogether, sentLater}[1+cmp.Compare(sent, min(held.Published, s.times.Sent))]
 	}
 	return p
@@ -231,7 +256,7 @@ func (p *pair) age() age {
 	switch {
 	case byLog < 0 && (p.sent != sentUnknown || (id.Time != 0 && byCommit <= 0)):
 		return older
-	case byLog == 0 && p.sent == sentEarlier && byCommit <= 0:
+	case byLog == 0 && p.sent == sentEarlier && byCommit <= 0 && p.mayLoseBySending():
 		return older
 	case byLog < 0, p.sent == sentEarlier, byLog == 0 && byCommit < 0:
 		return perhapsOlder
@@ -239,14 +264,24 @@ func (p *pair) age() age {
 	return notOlder
 }
 
+// mayLoseBySending reports whether the time of sending alone can make the event lose. A clock that goes back must not undo a null, or
+// let a snapshot row stand against a change.
+func (p *pair) mayLoseBySending() bool {
+	id := p.row.Change
+	return id.LSN == record.SnapshotLSN || (isLogged(id) && isLogged(p.held.Change))
+}
+
 // ageInPostgres trusts an LSN only together with a commit time.
 func (p *pair) ageInPostgres() age {
 	id, other := p.row.Change, p.held.Change
 	wasCommittedBefore := p.compareCommits() < 0 && (id.LSN < other.LSN || p.sent == sentEarlier)
-	mayHaveWaited := !p.row.Deletes && p.held.Deletes && p.sent != sentEarlier
+	mayHaveWaited := !p.row.Deletes && p.held.Deletes && !p.meetsTruncate && p.sent != sentEarlier
 	wasLoggedBefore := id.Time != 0 && id.Time == other.Time && id.LSN < other.LSN && !mayHaveWaited
-	if wasCommittedBefore || wasLoggedBefore {
+	switch {
+	case wasCommittedBefore, wasLoggedBefore:
 		return older
+	case p.sent == sentEarlier && id.Time == other.Time: // the winner may be an insert that has waited
+		return perhapsOlder
 	}
 	return notOlder
 }
@@ -275,6 +310,9 @@ func (p *pair) losesThoughNewer() bool {
 	if byBinlog != 0 {
 		return byBinlog > 0
 	}
-	followsInLog := p.isOfPostgres() && p.row.Change.LSN > p.held.Change.LSN
-	return byCommit > 0 || (byCommit == 0 && followsInLog)
+	follows := p.sent != sentUnknown && p.row.Published > p.held.Published
+	if p.isOfPostgres() {
+		follows = p.row.Change.LSN > p.held.Change.LSN
+	}
+	return byCommit > 0 || (byCommit == 0 && follows)
 }

@@ -57,6 +57,7 @@ func inOneFile(ending, options string, encode func(from, to int) []byte) carrier
 }
 
 func inKafka(options string, records []record) carrier {
+	began := time.Now().Add(-time.Minute) // the timestamps are a part of the input, so all cuts get the same ones
 	return func(w *world) (string, func(from, to int)) {
 		cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "k"))
 		w.Cleanup(cluster.Close)
@@ -66,8 +67,9 @@ func inKafka(options string, records []record) carrier {
 		return fmt.Sprintf("from: 'kafka://%s/k'%s", cluster.ListenAddrs()[0], options), func(from, to int) {
 			w.pieces(from, to, func(from, to int) {
 				var batch []*kgo.Record
-				for _, r := range records[from:to] {
-					batch = append(batch, &kgo.Record{Topic: "k", Key: r.key, Value: r.value})
+				for i, r := range records[from:to] {
+					sent := began.Add(time.Duration((from+i)/3) * time.Millisecond)
+					batch = append(batch, &kgo.Record{Topic: "k", Key: r.key, Value: r.value, Timestamp: sent})
 				}
 				w.Must(client.ProduceSync(w.Context(), batch...).FirstErr())
 			})
@@ -77,6 +79,11 @@ func inKafka(options string, records []record) carrier {
 
 // inPulsar sends batches, except of a record without a key: a TRUNCATE needs an entry of its own.
 func inPulsar(options string, records []record) carrier {
+	return inPulsarEntries(options, records, true)
+}
+
+// inPulsarEntries can also give each record an entry of its own. Their publish times then rise in the same way in all cuts.
+func inPulsarEntries(options string, records []record, hasBatches bool) carrier {
 	return func(w *world) (string, func(from, to int)) {
 		broker := brokertest.Start(w.T, nil)
 		broker.Create("p", 0)
@@ -92,7 +99,7 @@ func inPulsar(options string, records []record) carrier {
 				}
 				for _, r := range records[from:to] {
 					m := brokertest.Message{Key: r.key, Value: r.value}
-					if r.key != nil {
+					if r.key != nil && hasBatches {
 						batch = append(batch, m)
 						continue
 					}

@@ -94,7 +94,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
 		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "segments": parallelLoads, "Avro": avroVersions, "aliases": avroRenames,
 		"transactions": transactionalEvents, "copies": transactionalCopies, "times": partlyTimedEvents, "mixed": avroAmongJSON,
-		"records": avroRecords,
+		"records": avroRecords, "contests": contestedEvents,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,14 +9,17 @@ import (
 const begin = 1_700_000_000_000 // the time of the first change
 
 // ofEvents returns the input that brings change events in any carrier.
-func ofEvents(r *rand.Rand, records []record) input {
+func ofEvents(r *rand.Rand, records []record) input { return ofEventsIn(r, records, true) }
+
+// ofEventsIn takes the argument hasBatches of inPulsarEntries.
+func ofEventsIn(r *rand.Rand, records []record, hasBatches bool) input {
 	lines := make([]string, len(records))
 	for i, e := range records {
 		lines[i] = fmt.Sprintf(`{"key":%s,"value":%s}`, cmp.Or(string(e.key), "null"), cmp.Or(string(e.value), "null"))
 	}
 	in := input{steps: len(records), story: storyOf(records), start: pick(r,
 		inFiles("json", ", format: debezium", linesOf("", lines)), inOneFile("json", ", format: debezium", linesOf("", lines)),
-		inKafka(", value: debezium", records), inPulsar(", value: debezium", records),
+		inKafka(", value: debezium", records), inPulsarEntries(", value: debezium", records, hasBatches),
 	)}
 	if r.IntN(3) == 0 {
 		in.options = []string{"rejects: aside"}
@@ -25,11 +28,19 @@ func ofEvents(r *rand.Rand, records []record) input {
 }
 
 // debeziumEvents has shards, TRUNCATEs, snapshots, unsent columns, late and resent events, and bad records.
-func debeziumEvents(r *rand.Rand) input {
+func debeziumEvents(r *rand.Rand) input { return connectorEvents(r, false, false) }
+
+// contestedEvents are such events under order=event_time, most of which have a position in a binlog or a time of sending.
+func contestedEvents(r *rand.Rand) input {
+	in := connectorEvents(r, r.IntN(3) > 0, r.IntN(3) > 0)
+	in.settings = []string{"order: event_time"}
+	return in
+}
+
+func connectorEvents(r *rand.Rand, isOfMySQL, hasSendTimes bool) input {
 	setting := pick(r, "fold: last", "order: event_time", "order: event_time", "fold: partial", "fold: first", "fold: all")
 	tables := pick(r, []string{"a.orders"}, []string{"a.orders"}, []string{"a.orders", "a.orders_2"}, []string{"a.orders", "b.orders"})
 	isRouted, isLate, hasIDs := r.IntN(4) == 0, r.IntN(2) == 0, r.IntN(4) > 0
-	isOfMySQL, hasSendTimes := r.IntN(3) == 0, r.IntN(2) == 0
 	var records []record
 	for n := 1; len(records) < 12; n++ {
 		table, id, at := pick(r, tables...), 1+r.IntN(3), begin+1000*n
@@ -75,7 +86,7 @@ func debeziumEvents(r *rand.Rand) input {
 			records = append(records, record{key, event("x", "null", "false")})
 		}
 	}
-	in := ofEvents(r, records)
+	in := ofEventsIn(r, records, !isOfMySQL) // a position in a binlog counts only together with the time of sending
 	in.settings = []string{setting}
 	return in
 }
