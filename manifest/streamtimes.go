@@ -1,6 +1,10 @@
 package manifest
 
-import "github.com/ledgerfold/ledgerfold/segments"
+import (
+	"cmp"
+
+	"github.com/ledgerfold/ledgerfold/segments"
+)
 
 // StreamTimes sum up the change events that a topic has got under order=event_time. They tell an import which events it must compare
 // with stored rows. Each number is the greatest of its kind, or 0 if there is none. If one is too small, a tie goes to the later arrival,
@@ -13,7 +17,7 @@ type StreamTimes struct {
 
 	Truncate         segments.Millis `json:"truncate,omitzero"` // the Commit of a TRUNCATE
 	TruncateSent     segments.Millis `json:"truncate_sent,omitzero"`
-	TruncatePosition int64           `json:"truncate_position,omitzero,string"` // its LSN, or its position in the binlog
+	TruncatePosition int64           `json:"truncate_position,omitzero,string"` // the LSN or the position in the binlog of the one at that time
 
 	// Imported is the time of an import that has become the publish time of an event, because that did not say when it was sent.
 	Imported segments.Millis `json:"imported,omitzero"`
@@ -28,11 +32,16 @@ var orderingIDs = feature{name: "ordering_ids", need: byWriters, isUsed: func(m 
 
 // Join returns the sum of the events of both.
 func (t StreamTimes) Join(other StreamTimes) StreamTimes {
+	// A position goes back after a move to another server, so it stays with its time.
+	position := t.TruncatePosition
+	if cmp.Or(cmp.Compare(other.Truncate, t.Truncate), cmp.Compare(other.TruncatePosition, position)) > 0 {
+		position = other.TruncatePosition
+	}
 	return StreamTimes{
 		Snapshot: max(t.Snapshot, other.Snapshot), Commit: max(t.Commit, other.Commit),
 		Sent: max(t.Sent, other.Sent), Binlog: max(t.Binlog, other.Binlog),
 		Truncate: max(t.Truncate, other.Truncate), TruncateSent: max(t.TruncateSent, other.TruncateSent),
-		TruncatePosition: max(t.TruncatePosition, other.TruncatePosition),
+		TruncatePosition: position,
 		Imported:         max(t.Imported, other.Imported), Resynced: max(t.Resynced, other.Resynced),
 		HasColumnDeletes: t.HasColumnDeletes || other.HasColumnDeletes, HasOrderingIDs: t.HasOrderingIDs || other.HasOrderingIDs,
 	}
