@@ -143,7 +143,7 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 		if f.hasColumnTime && e.doc != "" {
 			column[id] = 10 + time
 			if mayGoBack && e.op == "c" && oneIn(3) { // as when the key of an older row is updated
-				column[id], f.goesBack = 1, true
+				column[id], f.goesBack = oldColumn, true
 			}
 			e = e.inColumn(column[id])
 		}
@@ -161,6 +161,11 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 	}
 	return rows
 }
+
+// oldColumn is before the column of all ordinary rows.
+const oldColumn = 1
+
+func (e event) hasOldColumn() bool { return e.more == event{}.inColumn(oldColumn).more }
 
 func isOfSnapshot(events []event) bool { return len(events) == 0 || events[0].op == "r" }
 
@@ -183,6 +188,7 @@ func (f *feed) hidesOrder(first, second event) bool {
 	if isOvertaken {
 		older, newer = second, first
 	}
+	hasClockGoneBack := f.hasJitter && newer.sentAt < older.sentAt
 	switch {
 	case first.op == "r" && second.op == "r":
 		return false
@@ -190,14 +196,16 @@ func (f *feed) hidesOrder(first, second event) bool {
 		return (first.sentAt == 0 || second.sentAt == 0 || f.hasJitter) && (second.step <= f.readAt) != (second.time() < first.step)
 	case second.op == "r":
 		return (isSentAlike || f.hasJitter) && (first.step <= f.readAt) != (first.time() <= second.step)
+	case isOvertaken && newer.op == "c" && (older.op == "d" || older.op == "t") && newer.hasOldColumn():
+		return true // it loses to the row that the delete has not yet removed
 	case f.database == "mysql":
-		return isOvertaken && isSentAlike && older.time() > newer.time()
+		looksResent := f.hasMoved && newer.binlogFile < older.binlogFile
+		return older.time() > newer.time() && (looksResent || (isOvertaken && isSentAlike))
 	case f.database == "postgres":
 		hasWaited := newer.lsn() < older.lsn()
 		meetsDelete := isOvertaken && hasOneTime && newer.op == "d" && older.op != "d"
-		return (hasWaited && (isSentAlike || (f.hasColumnTime && f.goesBack))) || (meetsDelete && isSentAlike)
+		return (hasWaited && (isSentAlike || hasClockGoneBack || (f.hasColumnTime && f.goesBack))) || (meetsDelete && isSentAlike)
 	}
-	hasClockGoneBack := f.hasJitter && newer.sentAt < older.sentAt
 	return older.time() > newer.time() || hasClockGoneBack || (isSentAlike && hasOneTime && (isOvertaken || f.goesBack))
 }
 
@@ -209,7 +217,7 @@ func (f *feed) mayBeDoubted() bool {
 		})
 	})
 	isTruncated := slices.ContainsFunc(f.arrivals, func(e event) bool { return e.op == "t" })
-	mayResendDelete := f.database == "other" && f.hasColumnTime && f.hasRestart // it then takes the time of a newer row
+	mayResendDelete := f.database != "postgres" && f.hasColumnTime && f.hasRestart // it then takes the time of a newer row
 	hasWaited := f.database == "postgres" && slices.ContainsFunc(f.arrivals, func(e event) bool { return e.loggedEarlier > 0 })
 	mayDisagree := f.hasMoved || f.hasRestart || hasWaited // the log and the times of sending
 	return f.goesBack || f.hasJitter || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
