@@ -123,6 +123,7 @@ func TestATimeThatContradictsTheOrderOfEventsIsADoubt(t *testing.T) {
 		"a delete is sent before a snapshot row":        {[]event{snapshot(1, 1, "A").inColumn(1).sent(30), remove(9, 1).sent(29)}, true},
 		"a statement has waited for a TRUNCATE":         {ofMySQL(truncate(3).sent(20), insert(4, 1, "B").at(2).sent(20)), false},
 		"a reload on another server":                    {[]event{truncate(1).inBinlog(900), truncate(5).inBinlog(1), insert(6, 1, "B").at(5).inBinlog(1)}, false},
+		"a resent row ties with a later delete":         {[]event{insert(1, 1, "A"), truncate(2).at(1), insert(3, 1, "B").at(1), remove(4, 1).at(1), insert(1, 1, "A")}, false},
 		"a column goes back":                            {[]event{insert(1, 1, "A").inColumn(5), update(2, 1, "B").inColumn(4)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -179,7 +179,7 @@ type pair struct {
 	// Under the option event-time, the column decides between two rows. A delete only has the time of the row that it has met.
 	meetsColumnDelete bool
 
-	meetsTruncate bool // the winner is a delete of the last TRUNCATE of Postgres, for which no insert waits after it is logged
+	precedesTruncate bool // Postgres has logged the event before the last TRUNCATE, so its row is gone even if it has waited for a delete
 }
 
 // sending says when an event was sent, compared with the winner.
@@ -195,7 +195,7 @@ const (
 func (s *stream) pairOf(row, held order.Row) pair {
 	p := pair{row: row, held: held}
 	p.meetsColumnDelete = row.Timing == record.TimingOfColumn && held.Deletes && s.times.HasColumnDeletes
-	p.meetsTruncate = held.Change.LSN > 0 && held.Change.LSN == s.times.TruncatePosition
+	p.precedesTruncate = row.Change.LSN < s.times.TruncatePosition && row.Change.Time <= s.times.Truncate
 
 	// A winner without an id has the time of its import. An event that follows all others is never earlier for that.
 	mayLackTime := held.Change.LSN != 0 && held.Published <= s.times.Imported
@@ -275,7 +275,7 @@ func (p *pair) mayLoseBySending() bool {
 func (p *pair) ageInPostgres() age {
 	id, other := p.row.Change, p.held.Change
 	wasCommittedBefore := p.compareCommits() < 0 && (id.LSN < other.LSN || p.sent == sentEarlier)
-	mayHaveWaited := !p.row.Deletes && p.held.Deletes && !p.meetsTruncate && p.sent != sentEarlier
+	mayHaveWaited := !p.row.Deletes && p.held.Deletes && !p.precedesTruncate && p.sent != sentEarlier
 	wasLoggedBefore := id.Time != 0 && id.Time == other.Time && id.LSN < other.LSN && !mayHaveWaited
 	switch {
 	case wasCommittedBefore, wasLoggedBefore:
