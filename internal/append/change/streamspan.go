@@ -27,7 +27,6 @@ type streamSpan struct {
 
 	firstMade    segments.Null[segments.Millis] // the earliest time of any id
 	hasChanges   bool                           // rather than only snapshot rows
-	hasLSNs      bool                           // of Postgres
 	isDisordered bool                           // an event may contest an earlier row of the segment
 
 	// The LSNs of concurrent transactions interleave, which matters only if they have a key in common. These are the first changes at
@@ -62,7 +61,6 @@ func (s *streamSpan) add(row order.Row) {
 
 // addLSN takes a change of Postgres. The key is nil for a TRUNCATE.
 func (s *streamSpan) addLSN(id segments.ChangeID, key []byte) {
-	s.hasLSNs = true
 	if id.Time > s.times.Commit {
 		s.lastChanges, s.lastLSN = s.lastChanges[:0], 0
 	}
@@ -107,7 +105,7 @@ func (d *draft) findContested(ctx context.Context, rows appender.Rows, aborted t
 
 	comparesWithin := span.isDisordered || span.start.Overlaps(manifest.StreamTimes{Snapshot: all.times.Snapshot})
 	needsPass := comparesWithin || span.start.Overlaps(stored) || span.mayPredateTruncate(stored)
-	sharesMillisecond := span.hasLSNs && span.start.Commit != 0 && span.start.Commit == stored.Commit
+	sharesMillisecond := span.lastLSN != 0 && span.start.Commit != 0 && span.start.Commit == stored.Commit
 	if !needsPass && (!sharesMillisecond || d.order.IsDeferred) { // any lookup would end a backfill
 		return nil, nil
 	}
@@ -163,8 +161,7 @@ func (s *stream) rivalsOf(row order.Row, stored, before manifest.StreamTimes) (r
 		rivals.Event = segments.Some(row.Time)
 	}
 
-	isBehind := own.Overlaps(manifest.StreamTimes{Commit: before.Commit, Binlog: before.Binlog})
-	mayUndoDelete := mayMeetDelete && (mayBeOlder || isBehind)
+	mayUndoDelete := mayMeetDelete && (mayBeOlder || isBehind(own, before))
 	switch {
 	case own.Sent == 0 && mayUndoDelete:
 		rivals.Publish = segments.Some(fold.Untimed)

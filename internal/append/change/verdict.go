@@ -142,8 +142,12 @@ func (s *stream) mayPredateResync(p pair) bool {
 // isLate reports whether an event lies behind the stream, and is not being sent again.
 func (s *stream) isLate(p pair) bool {
 	_, own := s.timesOf(p.row)
-	isBehind := own.Overlaps(manifest.StreamTimes{Commit: s.times.Commit, Binlog: s.times.Binlog})
-	return p.sent == sentEarlier || (p.sent != sentLater && isBehind)
+	return p.sent == sentEarlier || (p.sent != sentLater && isBehind(own, s.times))
+}
+
+// isBehind reports whether an event was committed or logged before one of the earlier events.
+func isBehind(own manifest.StreamStart, earlier manifest.StreamTimes) bool {
+	return own.Overlaps(manifest.StreamTimes{Commit: earlier.Commit, Binlog: earlier.Binlog})
 }
 
 // predatesTruncate reports whether a row is from before the last TRUNCATE. One that is merely sent again loses to the delete of its key.
