@@ -117,6 +117,7 @@ func TestATimeThatContradictsTheOrderOfEventsIsADoubt(t *testing.T) {
 		"a row undoes a delete":                         {[]event{insert(1, 1, "A").inColumn(1), remove(3, 1), null(1), update(2, 1, "B").inColumn(2)}, true},
 		"the delete has found no row":                   {[]event{remove(3, 1), null(1), insert(1, 1, "A").inColumn(1)}, true},
 		"a new row has an earlier column":               {[]event{insert(1, 1, "A").inColumn(5), remove(2, 1), null(1), insert(3, 1, "B").inColumn(4)}, true},
+		"it is on another server":                       {[]event{insert(1, 1, "A").inColumn(5).inBinlog(9).sent(20), remove(2, 1).inBinlog(9).sent(21), insert(3, 1, "B").inColumn(4).inBinlog(2).sent(22)}, true},
 		"a deleted row comes again":                     {[]event{insert(1, 1, "A").inColumn(1), update(2, 1, "B").inColumn(2), remove(3, 1), insert(1, 1, "A").inColumn(1)}, false},
 		"only a commit time says that a delete is late": {withoutLSNs(insert(3, 1, "A").inColumn(1), remove(4, 1).at(2)), true},
 		"a row of the same time outlives a TRUNCATE":    {ofMySQL(truncate(3).at(1), insert(2, 1, "B").at(1)), true},

@@ -312,7 +312,7 @@ func (p *pair) losesThoughNewer() bool {
 		return false
 	}
 	if byBinlog != 0 {
-		return byBinlog > 0
+		return byBinlog > 0 || (byCommit > 0 && p.sent == sentLater) // on another server
 	}
 	follows := p.sent != sentUnknown && p.row.Published > p.held.Published
 	if p.isOfPostgres() {
