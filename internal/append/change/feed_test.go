@@ -137,7 +137,7 @@ func (f *feed) drawChanges(random *rand.Rand) (rows []event) {
 			e.noLSN = true
 		}
 		mayWait := f.database == "mysql" || (f.database == "other" && f.hasColumnTime)
-		if mayGoBack && mayWait && e.op != "t" && oneIn(4) { // the statement has waited for a lock
+		if mayGoBack && mayWait && oneIn(4) { // the statement has waited for a lock
 			e.earlier, f.goesBack = e.earlier+1, true
 		}
 		if f.hasColumnTime && e.doc != "" {
@@ -200,7 +200,9 @@ func (f *feed) hidesOrder(first, second event) bool {
 		return true // it loses to the row that the delete has not yet removed
 	case f.database == "mysql":
 		looksResent := f.hasMoved && newer.binlogFile < older.binlogFile
-		return older.time() > newer.time() && (looksResent || (isOvertaken && isSentAlike))
+		hasWaited := older.time() > newer.time()
+		isResentInsert := looksResent && hasOneTime && newer.hasOldColumn()
+		return (hasWaited && (looksResent || (isOvertaken && isSentAlike))) || isResentInsert || (isOvertaken && hasClockGoneBack)
 	case f.database == "postgres":
 		hasWaited := newer.lsn() < older.lsn()
 		meetsDelete := isOvertaken && hasOneTime && newer.op == "d" && older.op != "d"
@@ -217,10 +219,12 @@ func (f *feed) mayBeDoubted() bool {
 		})
 	})
 	isTruncated := slices.ContainsFunc(f.arrivals, func(e event) bool { return e.op == "t" })
-	mayResendDelete := f.database != "postgres" && f.hasColumnTime && f.hasRestart // it then takes the time of a newer row
+	mayResendDelete := f.database != "postgres" && f.hasColumnTime && f.hasRestart                     // it then takes the time of a newer row
+	hidesResending := f.database == "other" && f.hasRestart && (f.sendsAtOnce != 1 || f.timesFrom > 0) // so a row can look late for a TRUNCATE
 	hasWaited := f.database == "postgres" && slices.ContainsFunc(f.arrivals, func(e event) bool { return e.loggedEarlier > 0 })
 	mayDisagree := f.hasMoved || f.hasRestart || hasWaited // the log and the times of sending
-	return f.goesBack || f.hasJitter || overlapsSnapshot || mayResendDelete || (!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
+	return f.goesBack || f.hasJitter || overlapsSnapshot || mayResendDelete || (hidesResending && isTruncated) ||
+		(!f.isOrdered && (f.hasColumnTime || isTruncated || mayDisagree))
 }
 
 // store sends the feed to a new topic, with a cut after one event in some, or with none for 0.
@@ -282,6 +286,23 @@ func (f *feed) wrongKeys(to *topic) (ids []int) {
 	return slices.DeleteFunc([]int{1, 2}, func(id int) bool { return docs[id] == f.table[id] })
 }
 
+// wantSameInAllCuts compares the stored times, the rows and the doubt of some cuts with those of one segment.
+func (f *feed) wantSameInAllCuts(t *testing.T, random *rand.Rand, whole *topic) {
+	t.Helper()
+	outcome := func(to *topic) string {
+		var text strings.Builder
+		for _, m := range to.Originals() {
+			fmt.Fprint(&text, m.EventTime, " ")
+		}
+		return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtMisleadingTime))
+	}
+	for _, oneIn := range []int{1, 3, 8} {
+		if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
+			t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", f, oneIn, got, want)
+		}
+	}
+}
+
 func (f *feed) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s, column %t, transactions %t, read at %d:", f.database, f.hasColumnTime, f.hasTransactions, f.readAt)
@@ -309,21 +330,8 @@ func TestEventsInAnyOrderGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
 		case slices.ContainsFunc(wrong, func(id int) bool { return !f.mayMislead(id) }):
 			t.Fatalf("%s\nthe rows are %q, and the database has %v", f, whole.describe(whole.rows()), f.table)
 		}
-
-		outcome := func(to *topic) string {
-			var text strings.Builder
-			for _, m := range to.Originals() {
-				fmt.Fprint(&text, m.EventTime, " ")
-			}
-			return fmt.Sprint(&text, to.describe(to.rows()), "; doubt ", to.Head().HasDoubt(manifest.DoubtMisleadingTime))
-		}
-		for _, oneIn := range []int{1, 3, 8} {
-			if f.timesFrom > 0 { // the times of the imports then decide which times of sending are trusted
-				break
-			}
-			if got, want := outcome(f.store(t, random, oneIn)), outcome(whole); got != want {
-				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", f, oneIn, got, want)
-			}
+		if f.timesFrom == 0 { // otherwise the times of the imports decide which times of sending are trusted
+			f.wantSameInAllCuts(t, random, whole)
 		}
 	})
 	t.Logf("of %d tables, %d were right and %d suspect", seeds, right, suspect)

@@ -151,7 +151,7 @@ func (s *stream) rivalsOf(row order.Row, stored, before manifest.StreamTimes) (r
 	_, own := s.timesOf(row)
 	wasLoggedBefore := own.Binlog != 0 && own.Binlog < stored.Binlog
 	sharesCommitTime := own.Commit == stored.Commit && (row.Change.LSN > 0 || wasLoggedBefore)
-	mayBeOlder := own.Commit != 0 && (own.Commit < stored.Commit || sharesCommitTime)
+	mayBeOlder := own.Commit != 0 && (own.Commit < stored.Commit || sharesCommitTime || (wasLoggedBefore && own.Sent == 0))
 	mayMeetSnapshot := own.Commit != 0 && own.Commit <= s.times.Snapshot && row.Timing == record.TimingOfRecord
 	mayMeetDelete := stored.HasColumnDeletes && row.Timing == record.TimingOfColumn
 	switch {

@@ -154,10 +154,13 @@ func isBehind(own manifest.StreamStart, earlier manifest.StreamTimes) bool {
 func (s *stream) predatesTruncate(row order.Row) bool {
 	last := &s.times
 	made, sent, position := row.Change.Time, s.sentAt(row), logPosition(row.Change)
+	wasSentBefore := sent != 0 && sent < last.TruncateSent
 	switch {
-	case !isEvent(row), row.Deletes, isLogged(row.Change) && made > last.Truncate:
+	case !isEvent(row), row.Deletes:
 		return false
-	case sent != 0 && sent < last.TruncateSent:
+	case isLogged(row.Change) && made > last.Truncate: // MySQL's TRUNCATE may have waited for the row
+		return wasSentBefore && record.BinlogPosition(row.Change) != 0
+	case wasSentBefore:
 		return true
 	case made == 0:
 		return false
@@ -312,7 +315,7 @@ func (p *pair) losesThoughNewer() bool {
 		return false
 	}
 	if byBinlog != 0 {
-		return byBinlog > 0 || (byCommit > 0 && p.sent == sentLater) // on another server
+		return byBinlog > 0 || byCommit > 0 // the latter after a move to another server
 	}
 	follows := p.sent != sentUnknown && p.row.Published > p.held.Published
 	if p.isOfPostgres() {
