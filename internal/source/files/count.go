@@ -69,7 +69,7 @@ func (t *target) recount(ctx context.Context, listed *File) (int64, error) {
 	case format.Arrow:
 		return recount.Arrow(text), nil
 	case format.NDJSON:
-		return recount.JSONLines(text), nil
+		return recount.JSON(text), nil
 	case format.CSV:
 		key, _, _ := strings.Cut(s.Format.Key, ",")
 		switch s.Format.HeaderLine {

@@ -83,10 +83,51 @@ func Events(in io.Reader) int64 {
 	return jsonLinesWith(in, `"after":{`, `"after": {`, `"op":"d"`, `"op": "d"`)
 }
 
-// JSONLines returns how many whole lines a file has, if each that is not blank is one object from its first to its last byte.
-func JSONLines(in io.Reader) int64 { return jsonLinesWith(in, "") }
+// JSON returns how many objects a file has, if they are the elements of one array, or one on each line.
+func JSON(in io.Reader) int64 {
+	text, done := decompressed(in)
+	defer done()
+	head, _ := text.Peek(text.Size())
+	if rest := bytes.TrimLeft(head, byteOrderMark+whiteSpace); bytes.HasPrefix(rest, []byte("[")) {
+		_, _ = text.Discard(len(head) - len(rest) + 1)
+		return objectsOfArray(text)
+	}
+	return jsonLinesWith(text, "")
+}
 
-// jsonLinesWith is JSONLines for the lines that contain one of some texts.
+const whiteSpace = " \t\r\n"
+
+// objectsOfArray reads on behind the opening bracket of an array. It returns 0 unless the array ends, and has only objects.
+func objectsOfArray(text *bufio.Reader) (objects int64) {
+	depth, inString := 0, false
+	for {
+		c, err := text.ReadByte()
+		switch {
+		case err != nil:
+			return 0
+		case inString && c == '\\':
+			_, _ = text.Discard(1)
+		case inString:
+			inString = c != '"'
+		case depth == 0 && c == ']':
+			return objects
+		case depth == 0 && c == '{':
+			objects++
+			depth++
+		case depth == 0 && strings.IndexByte(","+whiteSpace, c) < 0:
+			return 0
+		case c == '"':
+			inString = true
+		case c == '{':
+			depth++
+		case c == '}':
+			depth--
+		}
+	}
+}
+
+// jsonLinesWith returns how many whole lines contain one of some texts. It returns 0 unless each line is blank, or one object from its
+// first to its last byte.
 func jsonLinesWith(in io.Reader, wanted ...string) (lines int64) {
 	text, done := decompressed(in)
 	defer done()

@@ -34,16 +34,20 @@ func TestOnlyPlainFilesAreCounted(t *testing.T) {
 	}
 	long := `{"a":"` + strings.Repeat("x", 200_000) + `"}`
 	for text, want := range map[string]int64{
-		"{}\n\n \n" + long + "\r\n{}": 2,
-		"[\n{},\n{}\n]\n":             0,
-		"{\n\"a\":\n{}\n}\n":          0,
+		"{}\n\n \n" + long + "\r\n{}":            2,
+		"\ufeff [\n{},\n" + long + "\n]\n":       2,
+		`[{"a":"}\"{\\","b":[{},{"c":"]"}]},{}]`: 2,
+		"[{},{}":                                 0,
+		"[{},[{}]]":                              0,
+		`[{},"{}"]`:                              0,
+		"{\n\"a\":\n{}\n}\n":                     0,
 	} {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
 		_, _ = w.Write([]byte(text))
 		_ = w.Close()
-		if got, inGzip := JSONLines(strings.NewReader(text)), JSONLines(&packed); got != want || inGzip != want {
-			t.Errorf("%.40q has %d lines, and %d in gzip, want %d", text, got, inGzip, want)
+		if got, inGzip := JSON(strings.NewReader(text)), JSON(&packed); got != want || inGzip != want {
+			t.Errorf("%.40q has %d objects, and %d in gzip, want %d", text, got, inGzip, want)
 		}
 	}
 }
