@@ -133,6 +133,9 @@ func printAudit(out *output.Writer, r *audit.Result) {
 	for _, text := range r.Damage {
 		detail("damaged: " + text)
 	}
+	for _, kind := range r.OpenDoubts {
+		detail(fmt.Sprintf("the topic is still suspect (%s), so the table may be wrong", kind))
+	}
 	for _, kind := range r.Doubts {
 		detail(fmt.Sprintf("to repair %s, %s", kind, strings.NewReplacer(" FILE", "", "TOPIC", shell.Quote(r.Topic)).Replace(kind.Remedy())))
 	}

@@ -21,6 +21,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -73,7 +74,8 @@ type Result struct {
 	ExpiredRows  int64 `json:"expired_rows,omitempty"`     // of the source, which the topic lacks while its values expire
 	Rejected     int64 `json:"rejected_records,omitempty"` // of the source
 
-	Doubts []manifest.DoubtKind `json:"doubts,omitempty"` // that the audit has stored
+	Doubts     []manifest.DoubtKind `json:"doubts,omitempty"`      // that the audit has stored
+	OpenDoubts []manifest.DoubtKind `json:"open_doubts,omitempty"` // that the topic still has, apart from those
 }
 
 // Differences counts the rows in which a table differs.
@@ -243,11 +245,19 @@ func (r *run) record(ctx context.Context) error {
 			a.Proved, a.Against = m.Time, r.result.Against
 		}
 	}
-	_, err := r.Topic.Commit(ctx, manifest.Change{Edit: edit})
+	now, err := r.Topic.Commit(ctx, manifest.Change{Edit: edit})
 	if errors.Is(err, objstore.ErrDenied) {
 		r.Env.Log.Warn("the store cannot be written, so the outcome of the audit is not recorded", "topic", r.Topic.Name())
 		r.result.Doubts = nil
-		return nil
+		now, err = r.seen, nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	for _, d := range now.Doubts {
+		if !slices.Contains(r.result.Doubts, d.Kind) {
+			r.result.OpenDoubts = append(r.result.OpenDoubts, d.Kind)
+		}
+	}
+	return nil
 }

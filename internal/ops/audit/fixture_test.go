@@ -31,6 +31,8 @@ type fakeSource struct {
 	changes []string // what the topic imports
 	reread  []string // what a new import gets; nil: the changes
 
+	fileRows int64 // what a second count of the file finds, if that is more than the lines
+
 	lost     string // see source.Gaps
 	isGone   bool
 	err      error  // of each import into the topic
@@ -55,6 +57,9 @@ func (s *fakeSource) Import(ctx context.Context, to *source.Import) error {
 	}
 	result, err := ingest.Run(ctx, to.Topic, strings.NewReader(strings.Join(lines, "\n")+"\n"), settings)
 	to.Add(&result)
+	if s.fileRows > 0 && to.Env.Miscounted != nil {
+		to.Env.Miscounted("rows.ndjson", s.fileRows, result.Messages)
+	}
 	return err
 }
 
