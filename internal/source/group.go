@@ -33,6 +33,7 @@ type Group interface {
 type Pass struct {
 	Env     Env
 	Members []Member
+	Groups  []string // of all sources of the sync file; see Description.Group
 
 	HasOtherMembers bool // other commands read other sources of the group
 	IsDryRun        bool // nothing may be changed, in the store or in the source

@@ -68,6 +68,19 @@ func TestAMistakeInAnAddressDoesNotAdviseToDropTheSlot(t *testing.T) {
 	}
 }
 
+func TestOnlyASlotThatNoOtherSourceReadsIsToBeDroppedAfterAChangeToSelect(t *testing.T) {
+	const advice = "drop it on the primary"
+	w := newSlotWorld(t)
+	selected := "{from: '${RETIRED_DB}', method: select, table: public.b}"
+	w.syncSources(slotSource, strings.Replace(slotSource, "public.a", "public.b", 1))
+	for range 4 { // the groups take their turns in random order
+		if log := w.syncSources(selected, slotSource); strings.Contains(log, advice) {
+			w.fail("a cycle advises to drop the slot of public.a: %s", log)
+		}
+	}
+	w.expect(w.syncSources(selected, strings.Replace(selected, "public.b", "public.a", 1)), advice)
+}
+
 func TestAMistakeInTheNameOfATableDoesNotAdviseToDropTheSlot(t *testing.T) {
 	w := newSlotWorld(t)
 	w.syncSources(slotSource)

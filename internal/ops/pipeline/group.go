@@ -43,6 +43,9 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 	pass := source.NewPass(whole.inputs())
 	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != "" || c.isAudit
 	pass.IsAudit = c.isAudit
+	for _, s := range c.file.sources {
+		pass.Groups = append(pass.Groups, s.Group)
+	}
 	pass.HasOtherMembers = c.Only != "" && !pass.IsResync
 	for _, t := range tasks {
 		if t.match != nil {

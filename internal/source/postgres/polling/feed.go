@@ -136,13 +136,14 @@ func (f *selectFeed) Read(ctx context.Context, pass source.Pass) (err error) {
 	return f.SaveDrops(ctx)
 }
 
-// warnOfFormerSlots reports each slot that the members have read before their method changed, for as long as nothing else advances it.
-// A standby cannot see the slots of its primary.
+// warnOfFormerSlots reports each slot that the members have read before their method changed, for as long as nothing else advances it,
+// and no other source of the sync file reads it. A standby cannot see the slots of its primary.
 func (f *selectFeed) warnOfFormerSlots(ctx context.Context) error {
 	isChecked := make(map[string]bool)
 	for _, t := range f.Sources {
 		was := selectionAfter(t.Loaded.Cursor, f.point)
-		if was.FormerSlot == "" || isChecked[was.FormerSlot] {
+		former := tables.Target{Address: f.Address, Method: tables.ByReplication, Slot: was.FormerSlot}
+		if was.FormerSlot == "" || isChecked[was.FormerSlot] || slices.Contains(f.Pass.Groups, former.Group()) {
 			continue
 		}
 		isChecked[was.FormerSlot] = true
@@ -157,7 +158,7 @@ func (f *selectFeed) warnOfFormerSlots(ctx context.Context) error {
 		}
 		if isLeft || isUnseen {
 			f.Pass.Env.Log.Warn("the method select needs no replication slot, and one that nothing reads fills the disk of Postgres; "+
-				"drop it on the primary with compact unsubscribe, as the role that has made it", "slot", was.FormerSlot)
+				"unless another source reads it, drop it on the primary with compact unsubscribe, as the role that has made it", "slot", was.FormerSlot)
 		}
 	}
 	return nil
