@@ -340,6 +340,20 @@ func isSynced(ctx context.Context, m *manifest.Manifest) (bool, error) {
 	return binding != "", err
 }
 
+// IsEdited reports whether a version has rows of a restore or a manual import. Release 0.5.0 has stored only the doubt.
+func IsEdited(m *manifest.Manifest) bool {
+	return m.EditedIn != 0 || m.HasDoubt(manifest.DoubtRestored)
+}
+
+// CheckUndo belongs before the first commit of an import that makes the rows of a version those of the source. It returns an error if that
+// would undo what a person has changed, and has no consent.
+func (e *Env) CheckUndo(m *manifest.Manifest) error {
+	if e.ConfirmUndo == nil || !IsEdited(m) {
+		return nil
+	}
+	return e.ConfirmUndo()
+}
+
 // HasOtherRows reports whether a version may have rows that are not of the source of its sync, because a person has changed or
 // imported them.
 func HasOtherRows(ctx context.Context, m *manifest.Manifest) (bool, error) {

@@ -59,8 +59,8 @@ type Env struct {
 	// AlsoDrop is not nil if a resync imports the backlog of a database with the topic's earlier options. It has the new drop.
 	AlsoDrop []string
 
-	// ConfirmUndo is called before the comparison with a database returns the rows of a restore or a manual import to those of the source.
-	// Its error stops the import. It must not wait for a person, because the database holds a snapshot meanwhile. It can be nil.
+	// ConfirmUndo is called before the comparison with a database or an export returns the rows of a restore or a manual import to those of
+	// the source. Its error stops the import. It must not wait for a person, because a database holds a snapshot meanwhile. It can be nil.
 	ConfirmUndo func() error
 
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.

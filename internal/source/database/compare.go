@@ -66,20 +66,6 @@ const lastMessage = fold.Rule(0)
 // NewSorter returns a sorter for the memory of the import.
 func (w *Writer) NewSorter() *spill.Sorter { return reconcile.NewSorter(w.To.Env.MaxMemory) }
 
-// IsEdited reports whether a version has rows of a restore or a manual import. Release 0.5.0 has stored only the doubt.
-func IsEdited(m *manifest.Manifest) bool {
-	return m.EditedIn != 0 || m.HasDoubt(manifest.DoubtRestored)
-}
-
-// BeginComparison belongs before the first commit of an import that makes the stored rows those of a scan. It returns an error if that
-// would undo what a person has changed, and has no consent.
-func (w *Writer) BeginComparison() error {
-	if confirm := w.To.Env.ConfirmUndo; confirm != nil && IsEdited(w.Start) {
-		return confirm()
-	}
-	return nil
-}
-
 // Compare commits what was added so far, and reads the topic while scan passes the rows of the table to add. scan must add no messages.
 // Compare then calls pair for each row of either side, in no useful order. A row that one side lacks is nil there. The rows are valid during the call.
 func (w *Writer) Compare(ctx context.Context, stored Stored, scan func(_ context.Context, add func(*TableRow) error) error, pair func(*StoredRow, *TableRow) error) error {

@@ -42,6 +42,9 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 		t.Result.State = ingest.AlreadyIngested
 		return nil
 	}
+	if err := t.Env.CheckUndo(t.Latest); err != nil {
+		return err
+	}
 	settings := t.snapshotSettings(ctx)
 	settings.Unfinished = p.unfinished
 	settings.IsOld = p.isOld

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/database"
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/gtid"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
@@ -138,7 +137,7 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	if p.settles {
 		restart("some stored rows were in doubt")
 	}
-	undoesEdits := p.restarts && database.IsEdited(m) && m.Settings.Fold != manifest.FoldFirst
+	undoesEdits := p.restarts && source.IsEdited(m) && m.Settings.Fold != manifest.FoldFirst
 	p.settles = p.settles || undoesEdits
 	if job.Compares {
 		p.repair = cmp.Or(p.repair, "an earlier repair was unfinished")

@@ -82,7 +82,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.SnapshotErr
 	}
 	if r.Cursor.Copy.Compares && !r.plan.retires {
-		if err := r.BeginComparison(); err != nil {
+		if err := r.To.Env.CheckUndo(r.Start); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (r *importer) Mark() {
 
 func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	replacesAllRows := r.plan.Next.Copy.Compares && !r.plan.retires && len(r.Definition.Unpublished) == 0 && !r.State.KeepsFirst
-	undoesEdits := replacesAllRows && database.IsEdited(r.Start)
+	undoesEdits := replacesAllRows && source.IsEdited(r.Start)
 	return r.SaveMark(to, r.plan.ComparesAll && (r.State.HasLostValue || undoesEdits), r.needsSnapshot(&r.plan))
 }
 
