@@ -42,9 +42,6 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 		t.Result.State = ingest.AlreadyIngested
 		return nil
 	}
-	if err := t.Env.CheckUndo(t.Latest); err != nil {
-		return err
-	}
 	settings := t.snapshotSettings(ctx)
 	settings.Unfinished = p.unfinished
 	settings.IsOld = p.isOld
@@ -97,6 +94,9 @@ func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
 
 // applySnapshot makes the rows of some files the state of the topic. The settings need a CheckCurrent.
 func (t *target) applySnapshot(ctx, working context.Context, files []*File, settings ingest.SnapshotSettings, isSet bool) (ingest.SnapshotResult, error) {
+	if err := t.Env.CheckUndo(t.Latest); err != nil {
+		return ingest.SnapshotResult{}, err
+	}
 	if err := t.findDropped(ctx, files); err != nil {
 		return ingest.SnapshotResult{}, err
 	}
