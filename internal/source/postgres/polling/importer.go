@@ -129,7 +129,7 @@ func (r *selectImporter) runPass(ctx context.Context) (err error) {
 	}
 	// Release 0.5.0 has not stored EditedIn. Its edits show only as the last point, which an unfinished pass does not leave either.
 	hasOtherRows := r.State.HasOtherRows && r.State.Cursor != nil && !r.State.Cursor.Copy.IsActive
-	hasOtherRows = hasOtherRows || r.Start.EditedIn != 0 || r.Start.HasDoubt(manifest.DoubtRestored)
+	hasOtherRows = hasOtherRows || source.IsEdited(r.Start)
 	needsAll := r.Definition.Key == nil || r.Definition.HasGivenKey || hasOtherRows
 	if needsAll && !isWhole(&r.Cursor) && !counted.isIdle(*s) {
 		s.beginWholePass(&r.Cursor, at)
