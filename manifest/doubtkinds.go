@@ -106,7 +106,7 @@ var doubtRules = []doubtRule{
 
 	// The user has asked for these changes, so nothing undoes them unasked.
 	{DoubtRestored, ofRows, []settles{by(jobreport.Resync), by(jobreport.Export), by(jobreport.Comparison)}, nil,
-		"run `compact acknowledge TOPIC restored` to keep the restored rows (a sync of full exports undoes them anyway), " +
+		"run `compact acknowledge TOPIC restored` to keep the restored rows (until a sync compares all rows, as for a full export or a full load of DMS), " +
 			"or `compact sync FILE --resync TOPIC` to return to those of the source"},
 
 	// It usually ends with the first delete, and nothing was wrong.

@@ -265,6 +265,16 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 type bindingChange struct {
 	was, now string
 	interim  string // what now was before noteEarlierKeys, and what the import may have stored already
+
+	endsOthers bool // see NoteOnlySource
+}
+
+// next returns the binding of now, which is zero for an import that is no part of a sync.
+func (c *bindingChange) next() (b Binding) {
+	if c != nil {
+		_ = json.Unmarshal([]byte(c.now), &b) // Rebind has parsed or made it
+	}
+	return b
 }
 
 // NoteEarlierKeys makes the next commit store that the log has rows under keys that the source no longer gives them.
@@ -272,8 +282,8 @@ func (t *Import) NoteEarlierKeys() { t.binding.noteEarlierKeys() }
 
 // noteEarlierKeys makes the next commit store Binding.HasEarlierKeys.
 func (c *bindingChange) noteEarlierKeys() {
-	var b Binding
-	if c == nil || json.Unmarshal([]byte(c.now), &b) != nil || b.HasEarlierKeys {
+	b := c.next()
+	if c == nil || c.now == "" || b.HasEarlierKeys {
 		return
 	}
 	b.HasEarlierKeys = true
@@ -295,8 +305,15 @@ func (c *bindingChange) after(ctx context.Context, m *manifest.Manifest) (string
 		next = c.now
 	case stored == withOthers(c.now) || stored == withOthers(c.was):
 		next = withOthers(c.now)
+	case withOthers(stored) == c.now || withOthers(stored) == c.was: // an overlapping cycle has replaced all rows
+		next = c.now
 	default:
 		return "", fmt.Errorf("%w: a cycle with another sync file has just read topic %q", manifest.ErrConflict, m.Name)
+	}
+	if c != nil && c.endsOthers && m.EditedIn == 0 {
+		b := c.next()
+		b.HasOthers = false
+		next = b.Text()
 	}
 	if next == stored {
 		return "", nil
@@ -316,7 +333,7 @@ func withOthers(text string) string {
 
 // keepBinding stores the binding if no commit of the import has done so.
 func (t *Import) keepBinding(ctx context.Context) error {
-	if t.binding == nil || t.binding.was == t.binding.now {
+	if t.binding == nil || t.binding.was == t.binding.now && !t.binding.endsOthers {
 		return nil
 	}
 	recent, err := t.Topic.Recent(ctx)
@@ -333,35 +350,4 @@ func (t *Import) keepBinding(ctx context.Context) error {
 		}
 		return manifest.Append{Reading: manifest.Reading{Binding: text}}, err
 	})
-}
-
-func isSynced(ctx context.Context, m *manifest.Manifest) (bool, error) {
-	binding, err := m.Binding(ctx)
-	return binding != "", err
-}
-
-// IsEdited reports whether a version has rows of a restore or a manual import. Release 0.5.0 has stored only the doubt.
-func IsEdited(m *manifest.Manifest) bool {
-	return m.EditedIn != 0 || m.HasDoubt(manifest.DoubtRestored)
-}
-
-// CheckUndo belongs before the first commit of an import that makes the rows of a version those of the source. It returns an error if that
-// would undo what a person has changed, and has no consent.
-func (e *Env) CheckUndo(m *manifest.Manifest) error {
-	if e.ConfirmUndo == nil || !IsEdited(m) {
-		return nil
-	}
-	return e.ConfirmUndo()
-}
-
-// HasOtherRows reports whether a version may have rows that are not of the source of its sync, because a person has changed or
-// imported them.
-func HasOtherRows(ctx context.Context, m *manifest.Manifest) (bool, error) {
-	text, err := m.Binding(ctx)
-	if m.EditedIn != 0 || text == "" || err != nil {
-		return m.EditedIn != 0, err
-	}
-	// Releases up to 0.5.0 have noted only imports, in the same way as the rows of an earlier source.
-	b, err := parseBinding(text, m)
-	return b.HasOthers && m.Database() == nil && !m.HasDoubt(manifest.DoubtOtherSource) && !m.HasDoubt(manifest.DoubtResync), err
 }

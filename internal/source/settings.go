@@ -72,8 +72,8 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 			if err == nil {
 				next.Binding, err = t.binding.after(ctx, after)
 			}
-			if err == nil && t.binding == nil {
-				next.IsByHand, err = isSynced(ctx, after)
+			if err == nil {
+				next.IsByHand, err = t.isByHand(ctx, after)
 			}
 			return next, err
 		},

@@ -241,7 +241,7 @@ type run struct {
 	m     *manifest.Manifest
 	state health.State
 
-	hasOtherRows bool // see source.HasOtherRows
+	needsConsent bool // see source.NeedsConsent
 
 	planned         []jobreport.Job // by a dry run
 	needsResync     bool            // because a rebuild is impossible
@@ -302,7 +302,7 @@ func (r *run) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.hasOtherRows, err = source.HasOtherRows(ctx, m); err != nil {
+	if r.needsConsent, err = source.NeedsConsent(ctx, m); err != nil {
 		return err
 	}
 	reports, err := lag.Read(ctx, r.Env.Store)
@@ -461,15 +461,18 @@ func (r *run) confirmResync(allowed int64) func(resync.Result) error {
 
 // undoes says what a resync may undo apart from the rows that it deletes, or returns "".
 func (r *run) undoes(counts resync.Result) string {
-	switch file := cmp.Or(r.overwritten.File, counts.Overwritten); {
-	case r.m.HasDoubt(manifest.DoubtRestored):
-		return "That undoes a restore."
-	case r.hasOtherRows && file == "":
-		return "The topic has rows from a restore or from another import, and they return to those of the source."
-	case file != "":
-		return "That includes any new files. It undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
+	var sentences []string
+	if file := cmp.Or(r.overwritten.File, counts.Overwritten); file != "" {
+		sentences = append(sentences, "That includes any new files. It undoes what "+file+
+			" had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead.")
 	}
-	return ""
+	switch {
+	case r.m.HasDoubt(manifest.DoubtRestored):
+		sentences = append(sentences, "That undoes a restore.")
+	case r.needsConsent:
+		sentences = append(sentences, "The topic has rows from a restore or from another import, and they return to those of the source.")
+	}
+	return strings.Join(sentences, " ")
 }
 
 // sync runs a cycle for the topic alone, and keeps its result.

@@ -74,6 +74,11 @@ type plan struct {
 	settles    bool   // the repair ends the doubts about rows
 }
 
+// hasEditsToUndo reports whether a comparison of all rows undoes a restore or a manual import.
+func hasEditsToUndo(m *manifest.Manifest) bool {
+	return source.IsEdited(m) && m.Settings.Fold != manifest.FoldFirst
+}
+
 // plan compares a version with the lane. It reads and changes nothing. m may be nil.
 func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	c, err := cursorOf(m)
@@ -83,6 +88,7 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 		if hasRows {
 			p.next.Copy.restart()
 			p.repair = "the topic had rows before its first snapshot"
+			p.settles = hasEditsToUndo(m)
 		}
 		return p, err
 	}
@@ -137,8 +143,7 @@ func (t *table) plan(m *manifest.Manifest) (p plan, _ error) {
 	if p.settles {
 		restart("some stored rows were in doubt")
 	}
-	undoesEdits := p.restarts && source.IsEdited(m) && m.Settings.Fold != manifest.FoldFirst
-	p.settles = p.settles || undoesEdits
+	p.settles = p.settles || p.restarts && hasEditsToUndo(m)
 	if job.Compares {
 		p.repair = cmp.Or(p.repair, "an earlier repair was unfinished")
 	}

@@ -151,16 +151,16 @@ var contract = map[string]func(*world){
 	"a repair asks before its cycle undoes a manual import": func(w *world) {
 		w.sql(insert("t", 1, 3, "%[1]d, 'a'"))
 		w.syncs("t")
-		w.importByHand("t", `{"id":3,"n":0}`, `{"id":9}`)
+		w.ImportByHand("t", []string{`{"id":3,"n":0}`, `{"id":9}`})
 		edited := w.inTopic("t")
 		w.sql("alter table t add c int default 1")
 		declined := errors.New("no")
-		result, questions := w.repair("t", declined)
-		w.Equal("the refusal and its questions", []any{errors.Is(result.Err, declined), questions, result.Health}, []any{true, 1, "ok"})
+		result, questions := w.Repair(pipeline.Env{}, "t", declined)
+		w.Equal("the refusal and its questions", []any{errors.Is(result.Err, declined), len(questions), result.Health}, []any{true, 1, "ok"})
 		w.same("the topic after a no", w.inTopic("t"), edited)
-		result, questions = w.repair("t", nil)
+		result, questions = w.Repair(pipeline.Env{}, "t", nil)
 		w.Must(result.Err)
-		w.Equal("the questions, the steps and the last edit", []any{questions, len(result.Steps), w.Latest("t").EditedIn}, []any{1, 1, 0})
+		w.Equal("the questions, the steps and the last edit", []any{len(questions), len(result.Steps), w.Latest("t").EditedIn}, []any{1, 1, 0})
 		w.same("the topic after a yes", w.inTopic("t"), w.rows("t"))
 	},
 	"a backfill equals the table, which changes meanwhile": func(w *world) {

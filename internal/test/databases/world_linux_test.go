@@ -8,8 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,7 +15,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/ops/repair"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
@@ -271,29 +268,4 @@ func insert(table string, first, last int, others string) string {
 		rows = append(rows, fmt.Sprintf("(%[1]d, "+others+")", id))
 	}
 	return "insert into " + table + " values " + strings.Join(rows, ", ")
-}
-
-// importByHand adds some lines of JSON to a topic, as "compact ingest" does.
-func (w *world) importByHand(topic string, lines ...string) {
-	w.Helper()
-	name := filepath.Join(w.TempDir(), "rows.ndjson")
-	w.Must(os.WriteFile(name, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	var options source.Options
-	w.Must(drivers.Assign(&options, "key=id"))
-	drivers.SetInput(&options, name)
-	w.Must(drivers.Ingest(w.Context(), topic, options, source.Env{Store: w.Store}))
-}
-
-// repair repairs a topic, and gives each question the same answer.
-func (w *world) repair(topic string, answer error) (result repair.Result, questions int) {
-	w.Helper()
-	file, env, err := w.Open(pipeline.Env{})
-	w.Must(err)
-	job := repair.Job{File: file, Env: env, Announce: func(string, repair.Step) {}}
-	job.Confirm = func(string) error {
-		questions++
-		return answer
-	}
-	w.Must(job.Run(w.Context(), topic, func(r repair.Result) { result = r }))
-	return result, questions
 }
