@@ -14,9 +14,9 @@ const comparedEdits DoubtKind = "\x00edits"
 // endsEdits reports whether a job leaves no row that differs from the source because a person has changed it.
 func endsEdits(r jobreport.Report) bool {
 	switch r.Job {
-	case jobreport.Resync, jobreport.Export:
+	case jobreport.Resync:
 		return !r.KeptRows
-	case jobreport.Comparison, jobreport.Audit:
+	case jobreport.Comparison, jobreport.Audit, jobreport.Replacement:
 		return true
 	}
 	return false

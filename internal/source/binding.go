@@ -265,16 +265,6 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 type bindingChange struct {
 	was, now string
 	interim  string // what now was before noteEarlierKeys, and what the import may have stored already
-
-	endsOthers bool // see NoteOnlySource
-}
-
-// next returns the binding of now, which is zero for an import that is no part of a sync.
-func (c *bindingChange) next() (b Binding) {
-	if c != nil {
-		_ = json.Unmarshal([]byte(c.now), &b) // Rebind has parsed or made it
-	}
-	return b
 }
 
 // NoteEarlierKeys makes the next commit store that the log has rows under keys that the source no longer gives them.
@@ -282,8 +272,8 @@ func (t *Import) NoteEarlierKeys() { t.binding.noteEarlierKeys() }
 
 // noteEarlierKeys makes the next commit store Binding.HasEarlierKeys.
 func (c *bindingChange) noteEarlierKeys() {
-	b := c.next()
-	if c == nil || c.now == "" || b.HasEarlierKeys {
+	var b Binding
+	if c == nil || json.Unmarshal([]byte(c.now), &b) != nil || b.HasEarlierKeys {
 		return
 	}
 	b.HasEarlierKeys = true
@@ -305,15 +295,8 @@ func (c *bindingChange) after(ctx context.Context, m *manifest.Manifest) (string
 		next = c.now
 	case stored == withOthers(c.now) || stored == withOthers(c.was):
 		next = withOthers(c.now)
-	case withOthers(stored) == c.now || withOthers(stored) == c.was: // an overlapping cycle has replaced all rows
-		next = c.now
 	default:
 		return "", fmt.Errorf("%w: a cycle with another sync file has just read topic %q", manifest.ErrConflict, m.Name)
-	}
-	if c != nil && c.endsOthers && m.EditedIn == 0 {
-		b := c.next()
-		b.HasOthers = false
-		next = b.Text()
 	}
 	if next == stored {
 		return "", nil
@@ -333,7 +316,7 @@ func withOthers(text string) string {
 
 // keepBinding stores the binding if no commit of the import has done so.
 func (t *Import) keepBinding(ctx context.Context) error {
-	if t.binding == nil || t.binding.was == t.binding.now && !t.binding.endsOthers {
+	if t.binding == nil || t.binding.was == t.binding.now {
 		return nil
 	}
 	recent, err := t.Topic.Recent(ctx)

@@ -35,6 +35,9 @@ type Import struct {
 	// Follows says that the source is read again and again, as Env.Again allows.
 	Follows bool
 
+	// IsOfDatabase says that an import outside of a sync reads a database table.
+	IsOfDatabase bool
+
 	rejects *rejects       // nil: the first record that cannot be added stops the run
 	choice  reading.Choice // of the last input
 	binding *bindingChange

@@ -241,7 +241,7 @@ type run struct {
 	m     *manifest.Manifest
 	state health.State
 
-	needsConsent bool // see source.NeedsConsent
+	hadOtherInputs bool // see source.HadOtherInputs
 
 	planned         []jobreport.Job // by a dry run
 	needsResync     bool            // because a rebuild is impossible
@@ -302,7 +302,7 @@ func (r *run) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.needsConsent, err = source.NeedsConsent(ctx, m); err != nil {
+	if r.hadOtherInputs, err = source.HadOtherInputs(ctx, m); err != nil {
 		return err
 	}
 	reports, err := lag.Read(ctx, r.Env.Store)
@@ -469,8 +469,10 @@ func (r *run) undoes(counts resync.Result) string {
 	switch {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		sentences = append(sentences, "That undoes a restore.")
-	case r.needsConsent:
+	case source.IsEdited(r.m):
 		sentences = append(sentences, "The topic has rows from a restore or from another import, and they return to those of the source.")
+	case r.hadOtherInputs:
+		sentences = append(sentences, "The topic has had rows from another import or source. Any that are left return to those of this source.")
 	}
 	return strings.Join(sentences, " ")
 }

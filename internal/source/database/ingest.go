@@ -51,7 +51,7 @@ func ingestOnce(ctx context.Context, d source.Driver, job *source.Job, topic str
 	}
 	job = source.NewJob(matches[0].Options, job.Env)
 	return job.Into(ctx, []string{topic}, func(to *source.Import) error {
-		to.Follows = job.Env.Again != nil
+		to.Follows, to.IsOfDatabase = job.Env.Again != nil, true
 		pass := source.NewPass(job.Env, source.Member{Source: one, Topic: topic, Latest: to.Topic.Latest})
 		pass.HasOtherMembers = true
 		if err := group.Read(ctx, pass); err != nil {

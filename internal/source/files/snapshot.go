@@ -94,7 +94,7 @@ func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
 
 // applySnapshot makes the rows of some files the state of the topic. The settings need a CheckCurrent.
 func (t *target) applySnapshot(ctx, working context.Context, files []*File, settings ingest.SnapshotSettings, isSet bool) (ingest.SnapshotResult, error) {
-	if err := t.CheckUndo(t.Latest); err != nil {
+	if err := t.Env.CheckUndo(t.Latest); err != nil {
 		return ingest.SnapshotResult{}, err
 	}
 	if err := t.findDropped(ctx, files); err != nil {
@@ -114,10 +114,10 @@ func (t *target) applySnapshot(ctx, working context.Context, files []*File, sett
 	if err == nil {
 		err = t.checkCount(ctx, files, result.Rows+result.Skipped+result.Rejected)
 	}
+	if err == nil && result.Rejected == 0 { // otherwise the rows that the files lack have stayed
+		err = t.EndEdits(working)
+	}
 	if err == nil {
-		if result.Rejected == 0 {
-			t.NoteOnlySource()
-		}
 		t.warnOf(current, &result.Result)
 		return result, nil
 	}

@@ -109,7 +109,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.snapshotErr
 	}
 	if job.Compares || job.Sweeps {
-		if err := r.To.CheckUndo(r.Start); err != nil {
+		if err := r.To.Env.CheckUndo(r.Start); err != nil {
 			return err
 		}
 	}

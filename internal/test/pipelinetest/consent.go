@@ -24,17 +24,22 @@ import (
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
-// ImportByHand adds some lines of JSON with the key id to a topic, as "compact ingest" does. The options have the form name=value.
+// ImportByHand adds some lines of JSON with the key id to a topic, as "compact ingest" does. An option has the form name=value. The
+// lines come from standard input, unless the option file or from names them with the value FILE.
 func (w *World) ImportByHand(topic string, lines []string, options ...string) {
 	w.Helper()
-	name := filepath.Join(w.TempDir(), "rows.ndjson")
-	w.Must(os.WriteFile(name, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	name, text := filepath.Join(w.TempDir(), "rows.ndjson"), strings.Join(lines, "\n")+"\n"
+	w.Must(os.WriteFile(name, []byte(text), 0o600))
 	var o source.Options
 	for _, option := range append(options, "key=id") {
-		w.Must(drivers.Assign(&o, option))
+		if option == "file=FILE" {
+			drivers.SetInput(&o, name)
+			continue
+		}
+		w.Must(drivers.Assign(&o, strings.ReplaceAll(option, "FILE", name)))
 	}
-	drivers.SetInput(&o, name)
-	w.Must(drivers.Ingest(w.Context(), topic, o, source.Env{Store: w.Store, Topics: manifest.Env{Now: w.Now}}))
+	env := source.Env{Store: w.Store, Stdin: strings.NewReader(text), Topics: manifest.Env{Now: w.Now}}
+	w.Must(drivers.Ingest(w.Context(), topic, o, env))
 }
 
 // Repair repairs a topic, and gives each question the same answer. If that is nil, it also chooses to delete the rows that the source lacks.
@@ -111,8 +116,11 @@ func (w *World) CheckConsent(seed uint64, origin Origin, counts *ConsentCounts) 
 	} else {
 		c.sync()
 	}
-	steps := []func(){c.change, c.change, c.disturb, c.disturb, c.importByHand, c.restore, c.acknowledge, c.sync, c.decline, c.grant, c.reconsider}
-	for range 14 {
+	steps := []func(){
+		c.change, c.change, c.disturb, c.disturb, c.disturb, c.importByHand, c.importByHand, c.restore, c.acknowledge,
+		c.sync, c.resyncAndKeep, c.decline, c.grant, c.reconsider,
+	}
+	for range 16 {
 		steps[c.IntN(len(steps))]()
 	}
 }
@@ -181,13 +189,21 @@ func (c *consent) edit(do func()) {
 }
 
 func (c *consent) importByHand() {
-	line := fmt.Sprintf(`{"id":%d,"n":%d}`, min(1+c.IntN(2*consentKeys), consentKeys+1), c.next())
-	var options []string
-	if c.IntN(2) == 0 {
-		options = append(options, fmt.Sprint("source=fix", c.serial))
+	rows := map[int]int{}
+	options := [][]string{{"file=FILE"}, {"file=FILE", fmt.Sprint("source=fix", c.next())}, {"from=FILE"}, nil, {"file=FILE", "snapshot=true"}}[c.IntN(5)]
+	times := 1
+	if slices.Contains(options, "snapshot=true") {
+		rows, times = c.rows(), 1+c.IntN(2)
 	}
-	c.tell("a person imports %s %v", line, options)
-	c.edit(func() { c.ImportByHand("t", []string{line}, options...) })
+	rows[min(1+c.IntN(2*consentKeys), consentKeys+1)] = c.next()
+	var lines []string
+	for _, id := range slices.Sorted(maps.Keys(rows)) {
+		lines = append(lines, fmt.Sprintf(`{"id":%d,"n":%d}`, id, rows[id]))
+	}
+	for range times {
+		c.tell("a person imports %s with %v", lines, options)
+		c.edit(func() { c.ImportByHand("t", lines, options...) })
+	}
 }
 
 func (c *consent) restore() {
@@ -203,9 +219,9 @@ func (c *consent) restore() {
 }
 
 func (c *consent) acknowledge() {
-	if c.Latest("t").HasDoubt(manifest.DoubtRestored) {
-		c.tell("a person acknowledges the restore")
-		_, err := c.Runner.Acknowledge(c.Context(), c.Topic("t"), []manifest.DoubtKind{manifest.DoubtRestored})
+	for _, d := range c.Latest("t").Doubts {
+		c.tell("a person acknowledges %s", d.Kind)
+		_, err := c.Runner.Acknowledge(c.Context(), c.Topic("t"), []manifest.DoubtKind{d.Kind})
 		c.Must(err)
 	}
 }
@@ -219,17 +235,23 @@ func (c *consent) noteCycle() {
 	c.versions = append(c.versions, c.Latest("t").Version)
 }
 
-// sync runs a plain cycle, which needs no consent. It can fail for a source that was disturbed.
-func (c *consent) sync() {
-	report, err := c.Try(c.Context(), pipeline.Env{})
+// cycle runs a cycle outside of a repair, which needs no consent. It can fail for a source that was disturbed.
+func (c *consent) cycle(env pipeline.Env) {
+	report, err := c.Try(c.Context(), env)
 	c.Must(err)
-	c.tell("a cycle has the errors %v", report.Errors())
-	edits := len(c.edits)
+	c.tell("a cycle with the resync %q has the errors %v", env.Resync, report.Errors())
 	c.noteCycle()
+}
+
+func (c *consent) sync() {
+	edits := len(c.edits)
+	c.cycle(pipeline.Env{})
 	if edits > 0 && len(c.edits) == 0 { // the source has not changed these rows, so only a comparison can have done that
 		c.isEdited = false
 	}
 }
+
+func (c *consent) resyncAndKeep() { c.cycle(pipeline.Env{Resync: "t", Missing: resync.Keep}) }
 
 // repair reports whether the repair has asked about edits.
 func (c *consent) repair(env pipeline.Env, answer error) (result repair.Result, hasAsked bool) {
@@ -261,7 +283,7 @@ func (c *consent) decline() {
 
 func (c *consent) grant() {
 	result, hasAsked := c.repair(pipeline.Env{}, nil)
-	if strings.Contains(fmt.Sprint(result.Err), "run `compact repair t --missing delete") { // a full load does not replace the rows of a named source
+	if strings.Contains(fmt.Sprint(result.Err), "--missing") { // after a full load of DMS, for a named source or a lost change file
 		c.checkEdits()
 		result, hasAsked = c.repair(pipeline.Env{Missing: resync.Delete}, nil)
 	}

@@ -19,6 +19,7 @@ const (
 	Publish                          // the tables were brought up to date
 	OldPartsReplaced                 // a full load of AWS DMS no longer has parts of the load before it
 	CleanLoad                        // a new full load of AWS DMS has replaced all rows, and its folder has no older file
+	Replacement                      // a sync has replaced all rows with those of an export or a full load
 )
 
 // Report is what one job has done.

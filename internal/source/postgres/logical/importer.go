@@ -82,7 +82,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.SnapshotErr
 	}
 	if r.Cursor.Copy.Compares && !r.plan.retires {
-		if err := r.To.CheckUndo(r.Start); err != nil {
+		if err := r.To.Env.CheckUndo(r.Start); err != nil {
 			return err
 		}
 	}

@@ -96,7 +96,7 @@ func (r *Copier) CopyRest(ctx context.Context) error {
 	r.UsesTxn = true
 	job := &r.Cursor.Copy
 	if job.Compares || job.Sweeps {
-		if err := r.To.CheckUndo(r.Start); err != nil {
+		if err := r.To.Env.CheckUndo(r.Start); err != nil {
 			return err
 		}
 	}
