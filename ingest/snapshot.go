@@ -79,6 +79,10 @@ type SnapshotSettings struct {
 
 	// OnMember is for the jobs of this module. Unless it is nil, it gets the name of each member that some row has, at least once.
 	OnMember func(name []byte)
+
+	// CheckUndo is for the jobs of this module. It is nil unless a sync reads the inputs, which ends manifest.Manifest.EditedIn. It gets each
+	// version before its rows are compared, and its error ends the call.
+	CheckUndo func(*manifest.Manifest) error
 }
 
 // SnapshotResult is what Snapshot has added. Duplicates are the keys that had their value already.
@@ -347,6 +351,11 @@ func (s *snapshot) apply(ctx context.Context) error {
 	}
 	if s.CheckCurrent != nil {
 		if err := s.CheckCurrent(ctx); err != nil {
+			return err
+		}
+	}
+	if s.CheckUndo != nil {
+		if err := s.CheckUndo(base); err != nil {
 			return err
 		}
 	}

@@ -32,9 +32,9 @@ func (d *differences) raiseDoubts() {
 
 // settle makes the last commit of a complete snapshot remove the doubts that it repairs, and reports whether there are any.
 func (d *differences) settle(to *manifest.Append) bool {
-	if d.count == 0 {
+	if d.count == 0 && !d.AllowEmpty {
 		return false
 	}
-	to.Settles = d.comparison.With.SettledBy(jobreport.Report{Job: jobreport.Export})
+	to.Settles = d.comparison.With.SettledBy(jobreport.Report{Job: jobreport.Export, IsOfSync: d.CheckUndo != nil})
 	return len(to.Settles.Kinds) > 0
 }

@@ -16,7 +16,9 @@ func endsEdits(r jobreport.Report) bool {
 	switch r.Job {
 	case jobreport.Resync:
 		return !r.KeptRows
-	case jobreport.Comparison, jobreport.Audit, jobreport.Replacement:
+	case jobreport.Export:
+		return r.IsOfSync
+	case jobreport.Comparison, jobreport.Audit:
 		return true
 	}
 	return false

@@ -3,15 +3,17 @@ package source
 import (
 	"context"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/jobreport"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
+
+// IsOfSync reports whether the import reads the source that a sync file gives its topic.
+func (t *Import) IsOfSync() bool { return t.binding != nil }
 
 // isByHand returns the manifest.Reading.IsByHand of a commit behind a version. Every import outside of a sync counts, also before the first
 // one. The exception is a database that fills a topic without a sync, because it compares its rows as it would in a sync.
 func (t *Import) isByHand(ctx context.Context, m *manifest.Manifest) (bool, error) {
-	if t.binding != nil || !t.IsOfDatabase {
-		return t.binding == nil, nil
+	if t.IsOfSync() || !t.IsOfDatabase {
+		return !t.IsOfSync(), nil
 	}
 	binding, err := m.Binding(ctx)
 	return binding != "", err
@@ -29,15 +31,6 @@ func (e *Env) CheckUndo(m *manifest.Manifest) error {
 		return nil
 	}
 	return e.ConfirmUndo()
-}
-
-// EndEdits stores that the import has replaced all rows of its first version with those of the source. It does nothing outside of a sync,
-// where the replacement is itself an edit.
-func (t *Import) EndEdits(ctx context.Context) error {
-	if t.binding == nil || t.Latest.EditedIn == 0 {
-		return nil
-	}
-	return t.CommitState(ctx, manifest.Append{Settles: t.Latest.SettledBy(jobreport.Report{Job: jobreport.Replacement})})
 }
 
 // HadOtherInputs reports whether a version may have rows from other inputs, and no doubt says so. That is all that releases up to 0.5.0

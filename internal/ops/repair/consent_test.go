@@ -66,14 +66,18 @@ var origins = map[string]func(*folder) pipelinetest.Origin{
 			Disturb: func(map[int]int) { f.write(fmt.Sprintf("a%03d.csv", f.serial), changeOf(100, 1)) },
 		}
 	},
-	"a moved folder": func(f *folder) pipelinetest.Origin {
+	"a moved or copied folder": func(f *folder) pipelinetest.Origin {
 		f.reads("delete-when: Op=D")
 		return pipelinetest.Origin{
 			Change: func(id, n int, _ map[int]int) { f.write(fmt.Sprintf("b%03d.csv", f.serial), changeOf(id, n)) },
 			Disturb: func(map[int]int) {
 				f.serial++
 				moved := fmt.Sprint(f.TempDir(), "/in", f.serial)
-				f.Must(os.Rename(f.path, moved))
+				if f.serial%2 == 0 {
+					f.Must(os.Rename(f.path, moved))
+				} else {
+					f.Must(os.CopyFS(moved, os.DirFS(f.path)))
+				}
 				f.path = moved
 				f.reads("delete-when: Op=D")
 			},

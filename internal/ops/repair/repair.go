@@ -467,6 +467,7 @@ func (r *run) undoes(counts resync.Result) string {
 			" had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead.")
 	}
 	switch {
+	case r.mayUndo[r.m.Name]: // confirmUndo has asked
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		sentences = append(sentences, "That undoes a restore.")
 	case source.IsEdited(r.m):

@@ -94,7 +94,10 @@ func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
 
 // applySnapshot makes the rows of some files the state of the topic. The settings need a CheckCurrent.
 func (t *target) applySnapshot(ctx, working context.Context, files []*File, settings ingest.SnapshotSettings, isSet bool) (ingest.SnapshotResult, error) {
-	if err := t.Env.CheckUndo(t.Latest); err != nil {
+	if t.IsOfSync() {
+		settings.CheckUndo = t.Env.CheckUndo
+	}
+	if err := t.Env.CheckUndo(t.Latest); err != nil { // so that the files are not read in vain
 		return ingest.SnapshotResult{}, err
 	}
 	if err := t.findDropped(ctx, files); err != nil {
@@ -113,9 +116,6 @@ func (t *target) applySnapshot(ctx, working context.Context, files []*File, sett
 	t.Result.Deleted = result.Deleted
 	if err == nil {
 		err = t.checkCount(ctx, files, result.Rows+result.Skipped+result.Rejected)
-	}
-	if err == nil && result.Rejected == 0 { // otherwise the rows that the files lack have stayed
-		err = t.EndEdits(working)
 	}
 	if err == nil {
 		t.warnOf(current, &result.Result)

@@ -19,7 +19,6 @@ const (
 	Publish                          // the tables were brought up to date
 	OldPartsReplaced                 // a full load of AWS DMS no longer has parts of the load before it
 	CleanLoad                        // a new full load of AWS DMS has replaced all rows, and its folder has no older file
-	Replacement                      // a sync has replaced all rows with those of an export or a full load
 )
 
 // Report is what one job has done.
@@ -31,6 +30,9 @@ type Report struct {
 
 	// IsSameLog says that a resync has read the very log of a broker that had filled the topic.
 	IsSameLog bool
+
+	// IsOfSync says that an export is the source of the topic. Otherwise it is a manual import.
+	IsOfSync bool
 }
 
 // RunRepair is the remedy of the doubts that need nothing from a person.
