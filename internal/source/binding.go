@@ -247,10 +247,12 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 	if err != nil {
 		return err
 	}
-	if r.isOtherSource() {
-		if err := t.Env.CheckUndo(t.Latest); err != nil { // it may be a copy of the old one, whose records would all be read again
+	if r.HasMoved() { // the new place may be a copy of the old one, whose records would all be read again
+		if err := t.Env.CheckUndo(t.Latest); err != nil {
 			return err
 		}
+	}
+	if r.isOtherSource() {
 		r.Next.HasOthers = r.Next.HasOthers || !t.Snapshot
 		t.Doubts.Raise(manifest.DoubtOtherSource, "it was filled from %s, and then from %s", r.Stored.From, r.Next.From)
 	}

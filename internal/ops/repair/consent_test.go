@@ -57,36 +57,49 @@ func changeOf(id, n int) string {
 	return fmt.Sprintf("Op,id,n\nU,%d,%d\n", id, n)
 }
 
+// moving returns a source whose disturbance moves or copies its folder to the next name.
+func (f *folder) moving(nextName func() string) pipelinetest.Origin {
+	parent := f.TempDir()
+	move := func(map[int]int) {
+		f.serial++
+		next := filepath.Join(parent, nextName())
+		if f.serial%2 == 0 {
+			f.Must(os.Rename(f.path, next))
+		} else {
+			f.Must(os.CopyFS(next, os.DirFS(f.path)))
+		}
+		f.path = next
+		f.reads("delete-when: Op=D")
+	}
+	move(nil)
+	return pipelinetest.Origin{Change: f.addChange, Disturb: move}
+}
+
+func (f *folder) addChange(id, n int, _ map[int]int) {
+	f.write(fmt.Sprintf("b%03d.csv", f.serial), changeOf(id, n))
+}
+
 var origins = map[string]func(*folder) pipelinetest.Origin{
 	"a late file": func(f *folder) pipelinetest.Origin {
 		f.reads("delete-when: Op=D, file-order: name")
 		f.write("b.csv", changeOf(100, 0)) // a late file is a problem only if it shares a key with another
 		return pipelinetest.Origin{
-			Change:  func(id, n int, _ map[int]int) { f.write(fmt.Sprintf("b%03d.csv", f.serial), changeOf(id, n)) },
+			Change:  f.addChange,
 			Disturb: func(map[int]int) { f.write(fmt.Sprintf("a%03d.csv", f.serial), changeOf(100, 1)) },
 		}
 	},
 	"a moved or copied folder": func(f *folder) pipelinetest.Origin {
-		f.reads("delete-when: Op=D")
-		return pipelinetest.Origin{
-			Change: func(id, n int, _ map[int]int) { f.write(fmt.Sprintf("b%03d.csv", f.serial), changeOf(id, n)) },
-			Disturb: func(map[int]int) {
-				f.serial++
-				moved := fmt.Sprint(f.TempDir(), "/in", f.serial)
-				if f.serial%2 == 0 {
-					f.Must(os.Rename(f.path, moved))
-				} else {
-					f.Must(os.CopyFS(moved, os.DirFS(f.path)))
-				}
-				f.path = moved
-				f.reads("delete-when: Op=D")
-			},
-		}
+		return f.moving(func() string { return fmt.Sprint("in", f.serial) })
+	},
+	"folders whose names differ in a date": func(f *folder) pipelinetest.Origin {
+		origin := f.moving(func() string { return f.now().Format("2006-01-02T15") })
+		origin.OnlyRereads = true
+		return origin
 	},
 	"other options": func(f *folder) pipelinetest.Origin {
 		f.reads("delete-when: Op=D")
 		return pipelinetest.Origin{
-			Change: func(id, n int, _ map[int]int) { f.write(fmt.Sprintf("b%03d.csv", f.serial), changeOf(id, n)) },
+			Change: f.addChange,
 			Disturb: func(map[int]int) {
 				f.serial++
 				f.reads(fmt.Sprint("delete-when: Op=D, null-text: none", f.serial))

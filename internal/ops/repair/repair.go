@@ -496,8 +496,8 @@ func (r *run) confirmUndo(ctx context.Context) error {
 	if !errors.Is(r.synced.Err, errUndoes) || r.mayUndo[name] {
 		return nil
 	}
-	r.begin("compare", "compare the rows with the source, which undoes a restore or a manual import")
-	if err := r.confirm("The repair of " + name + " returns the rows from a restore or from another import to those of the source."); err != nil {
+	r.begin("compare", "read the source again, which can undo a restore or a manual import")
+	if err := r.confirm("The repair of " + name + " can return the rows from a restore or from another import to those of the source."); err != nil {
 		r.synced.Err, r.keepsEdits = resync.Declined(err), true
 		return nil
 	}

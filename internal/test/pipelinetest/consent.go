@@ -69,6 +69,9 @@ type Origin struct {
 
 	// Disturb makes the next cycle or repair compare all rows with the source.
 	Disturb func(table map[int]int)
+
+	// OnlyRereads says that a disturbance causes no comparison. Old records may come again, which leaves the edits of other keys.
+	OnlyRereads bool
 }
 
 // ConsentCounts says what the histories of CheckConsent have reached.
@@ -246,8 +249,8 @@ func (c *consent) cycle(env pipeline.Env) {
 func (c *consent) sync() {
 	edits := len(c.edits)
 	c.cycle(pipeline.Env{})
-	if edits > 0 && len(c.edits) == 0 { // the source has not changed these rows, so only a comparison can have done that
-		c.isEdited = false
+	if edits > 0 && len(c.edits) == 0 { // the source has not changed these rows, so a comparison or a second reading has
+		c.isEdited = c.origin.OnlyRereads
 	}
 }
 
@@ -288,12 +291,15 @@ func (c *consent) grant() {
 		result, hasAsked = c.repair(pipeline.Env{Missing: resync.Delete}, nil)
 	}
 	c.Must(result.Err)
-	if hasAsked {
+	switch {
+	case !hasAsked:
+		c.checkEdits()
+	case c.origin.OnlyRereads:
+		c.counts.Granted++
+	default:
 		c.counts.Granted++
 		c.Equal("the rows after a repair with consent", c.rows(), c.table)
 		c.isEdited = false
-	} else {
-		c.checkEdits()
 	}
 	c.noteCycle()
 }
