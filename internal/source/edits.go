@@ -24,8 +24,8 @@ func IsEdited(m *manifest.Manifest) bool {
 	return m.EditedIn != 0 || m.HasDoubt(manifest.DoubtRestored)
 }
 
-// CheckUndo belongs before the first commit of an import that makes the rows of a version those of the source. It returns an error if that
-// would undo what a person has changed, and has no consent.
+// CheckUndo belongs before the first commit of an import that compares all rows with the source, or may read old records again. It returns an
+// error if that could undo what a person has changed, and has no consent.
 func (e *Env) CheckUndo(m *manifest.Manifest) error {
 	if e.ConfirmUndo == nil || !IsEdited(m) {
 		return nil

@@ -45,7 +45,7 @@ func RepairCommand(format TableFormat) program.Command {
   ` + name + ` repair orders --dry-run
 
 Runs a sync cycle, and then whatever the topic still needs:
-  compare  let a comparison with the source undo a restore or a manual import
+  compare  read the source again, which can undo a restore or a manual import
   index    make missing key indexes again
   rebuild  compact the log again after a change of fold or order
   resync   read the source again, and apply the differences

@@ -177,9 +177,9 @@ func (j *Job) suspectAmong(ctx context.Context, topics []string) map[string]bool
 	return isSuspect
 }
 
-// errUndoes stops the import of a topic whose comparison would undo what a person has changed. The question comes after that cycle, which
+// errUndoes stops the import of a topic that could undo what a person has changed. The question comes after that cycle, which
 // holds a snapshot and locks in the database.
-var errUndoes = errors.New("a comparison would undo a restore or a manual import")
+var errUndoes = errors.New("the import could undo a restore or a manual import")
 
 // checkUndo is pipeline.Env.ConfirmUndo.
 func (j *Job) checkUndo(topic string) error {

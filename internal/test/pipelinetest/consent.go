@@ -296,6 +296,12 @@ func (c *consent) grant() {
 		c.checkEdits()
 	case c.origin.OnlyRereads:
 		c.counts.Granted++
+		rows := c.rows()
+		for id := range c.unread {
+			c.Equal(fmt.Sprint("row ", id, " after a repair with consent"), rows[id], c.table[id])
+		}
+		_, asksAgain := c.repair(pipeline.Env{}, errDeclined)
+		c.Equal("whether the next repair asks again", asksAgain, false)
 	default:
 		c.counts.Granted++
 		c.Equal("the rows after a repair with consent", c.rows(), c.table)
