@@ -22,7 +22,7 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 	python := peers.Python(t, append([]string{file}, args...)...)
 	python.Dir, python.Stderr = t.TempDir(), &errs
 	path = append([]string{peers.PythonPath(t)}, path...)
-	python.Env = append(python.Env, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH="+strings.Join(path, string(os.PathListSeparator)))
+	python.Env = append(python.Env, "PYTHONPATH="+strings.Join(path, string(os.PathListSeparator)))
 	python.Env = append(python.Env, "JAVA_TOOL_OPTIONS="+tier.JavaTrustOption())
 	out, err := python.Output()
 	if t.Log(errs.String()); err != nil {
