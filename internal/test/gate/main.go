@@ -2,6 +2,7 @@
 //
 //	go test -json -exec 'gate measure' ./... | gate report -to-second FILE -to-third OTHER
 //	LEDGERFOLD_TEST_PEERS=1 go test -json -run ... | gate report -strict -expect FILE -to-third ANOTHER
+//	go test -toolexec 'gate link-once FOLDER' ./...
 //	gate reached COMMIT
 //
 // Report turns the output of "go test -json" into the usual line for each package, the logs of failed tests, the slowest
@@ -10,6 +11,8 @@
 // Report also keeps the tiers from repeating or losing a test. The first tier notes each test that it has skipped or run without
 // its peer. The second tier runs only those, and fails if one of them has not run, or if a test skips without
 // belonging to the third tier. Each line of the files has a package and a test, with a space between them.
+//
+// Link-once passes the test programs of one tier on to the next, which saves linking them again.
 //
 // Reached prints the packages whose tests can be affected by the changes since a commit.
 package main
@@ -35,10 +38,12 @@ func run(args []string) error {
 		return runReport(args[1:])
 	case len(args) >= 2 && args[0] == "measure":
 		return measure(args[1], args[2:])
+	case len(args) >= 3 && args[0] == "link-once":
+		return linkOnce(args[1], args[2], args[3:])
 	case len(args) == 2 && args[0] == "reached":
 		return printReached(os.Stdout, ".", args[1])
 	}
-	return errors.New("want report [FLAGS], measure PROGRAM [ARGUMENTS], or reached COMMIT")
+	return errors.New("want report [FLAGS], measure PROGRAM [ARGUMENTS], link-once FOLDER TOOL [ARGUMENTS], or reached COMMIT")
 }
 
 func runReport(args []string) error {

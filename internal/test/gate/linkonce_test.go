@@ -1,0 +1,27 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+func TestTheNextTierTakesAProgramOnlyIfItIsTheSame(t *testing.T) {
+	tier.Slow(t)
+	gate, folder := filepath.Join(t.TempDir(), "gate"), t.TempDir()
+	if err := os.Symlink(os.Args[0], gate); err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct {
+		linkerFlags string
+		kept        int
+	}{{"", 1}, {"-X main.unused=1", 2}, {"", 1}, {"-X main.unused=1", 0}} {
+		r, printed := reportWith(t, "0", "-count=1", "-toolexec", gate+" link-once "+folder, "-ldflags="+step.linkerFlags, "-run", "GoodPeer")
+		kept, err := os.ReadDir(folder)
+		if err != nil || len(kept) != step.kept || len(r.faults) > 0 {
+			t.Errorf("run %d keeps %d programs (%v), want %d; it has the faults %v, and prints\n%s", i, len(kept), err, step.kept, r.faults, printed)
+		}
+	}
+}
