@@ -132,6 +132,7 @@ func TestARestoreIsNewUntilItIsCompacted(t *testing.T) {
 // Whichever request fails, neither Erase nor Verify says that the key is gone while an object has it, and the
 // next call finishes the work.
 func TestAnErasureThatFailsDoesNotLie(t *testing.T) {
+	tier.Slow(t)
 	first, ctx := newShop(t), t.Context()
 	first.letter(first.orders, "ann@example")
 	first.letter(first.topic(first.objects, "clients"), "of another topic")

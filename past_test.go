@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -132,6 +133,7 @@ func TestARefusalNamesATimeThatWorksAmongOthersThatDoNot(t *testing.T) {
 }
 
 func TestThePastMergesMoreValuesThanFitIntoMemory(t *testing.T) {
+	tier.Slow(t)
 	const keys = 2500
 	ctx, a := t.Context(), newAgingTopic(t, "fold=partial")
 	padding := strings.Repeat("x", 4000)

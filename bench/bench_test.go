@@ -53,6 +53,7 @@ func TestCountsKeepTheirBounds(t *testing.T) {
 
 // The cycles are enough for roll-ups, joins of compacted segments, and three checkpoints of the table.
 func TestCyclesOfSyncMakeNoNeedlessRequests(t *testing.T) {
+	tier.Slow(t)
 	l, err := startChangeLog(kfake.SeedTopics(12, "busy"))
 	if err != nil {
 		t.Fatal(err)

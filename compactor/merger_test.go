@@ -26,6 +26,7 @@ func TestDonorsAndTheirReadsTakeNoMoreMemoryThanTheResolveTasks(t *testing.T) {
 }
 
 func TestSparseUpdatesAreMergedWithinAnyMemory(t *testing.T) {
+	tier.Slow(t)
 	const keys, members = 300, 70
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 0))

@@ -248,6 +248,7 @@ func FuzzBatchesOfEvents(f *testing.F) {
 
 // The fuzz targets would also pass if each odd row kept its whole file from batches.
 func TestOrdinaryRowsComeInBatchesWithAllOptions(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, name := range []string{format.NDJSON, format.CSV, format.Parquet, format.Arrow, format.Debezium} {
 		for seed := range uint64(tier.Rounds(t, 2, 10, 120)) {
@@ -297,6 +298,7 @@ func FuzzEventsBetweenOddOnesComeInBatches(f *testing.F) {
 }
 
 func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
+	tier.Slow(t)
 	const count = 20_000
 	var lines, cells strings.Builder
 	cells.WriteString("id,n\n")

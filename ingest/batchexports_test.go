@@ -11,6 +11,7 @@ import (
 
 // Only rows of batches are added without the join, so layout=rows is the oracle.
 func TestExportsInBatchesGiveTheDifferencesOfTheJoin(t *testing.T) {
+	tier.Slow(t)
 	var inBatches, oneByOne int64
 	for seed := range uint64(tier.Rounds(t, 4, 18, 200)) {
 		r := rand.New(rand.NewPCG(seed, 98))

@@ -31,6 +31,7 @@ func killAt(n int64, f fault.Fault) fault.Hook {
 }
 
 func TestEachRowOfBatchesIsInOnceWhicheverCallFails(t *testing.T) {
+	tier.Slow(t)
 	mishaps := []struct {
 		name  string
 		hook  func(int64, fault.Fault) fault.Hook

@@ -42,6 +42,7 @@ func TestARunAcceptsARivalThatEndsInsideABatch(t *testing.T) {
 // The rival comes before each commit in turn. It has read the same file when that was shorter, or all of it, or it is another
 // writer. A short one ends inside the segment that is being committed, or inside the one that fills meanwhile.
 func TestEachRowOfBatchesIsInOnceIfTheRunIsOvertaken(t *testing.T) {
+	tier.Slow(t)
 	step := tier.Rounds(t, 4, 1, 1)
 	eachBulkFile(t, func(t *testing.T, f *bulkFile) {
 		file := f.encode(t, bulkRows)
@@ -76,6 +77,7 @@ func TestEachRowOfBatchesIsInOnceIfTheRunIsOvertaken(t *testing.T) {
 }
 
 func TestEachRowOfBatchesIsInOnceIfTwoRunAtOnce(t *testing.T) {
+	tier.Slow(t)
 	eachBulkFile(t, func(t *testing.T, f *bulkFile) {
 		file := f.encode(t, bulkRows)
 		for round := range tier.Rounds(t, 2, 5, 5) {

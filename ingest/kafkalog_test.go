@@ -428,6 +428,7 @@ func FuzzKafkaLog(f *testing.F) {
 // TestTheSameSegmentTwiceAtOnceIsAddedOnce lets two imports of one partition,
 // of which one has come further, meet; and then runs what is longer once more.
 func TestTheSameSegmentTwiceAtOnceIsAddedOnce(t *testing.T) {
+	tier.Slow(t)
 	log := read(t, "testdata/kafka-log/txn.log")
 	var ends []int
 	for at := 0; at < len(log); {

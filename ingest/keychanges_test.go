@@ -66,6 +66,7 @@ func TestADoubtFollowsAValueThroughKeyChanges(t *testing.T) {
 
 // One row moves through new keys, each in a partition of its own. The partitions are interleaved at random.
 func TestAMovedRowIsInDoubtExactlyIfItIsWrong(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Rounds(t, 80, 400, 400)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		partitions := [][]string{nil}

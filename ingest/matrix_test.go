@@ -27,6 +27,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	live "github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -308,6 +309,7 @@ func (w *world) lastValues() string {
 }
 
 func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
+	tier.Slow(t)
 	broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "true0", "true1", "true2", "false0", "false1", "false2"))
 	defer broker.Close()
 	schemaFiles := make(map[*schema.Decoder]string)

@@ -143,6 +143,7 @@ func TestARowThatShrinksNeedsRoomForOnlyOneCopy(t *testing.T) {
 }
 
 func TestAnInputStaysTheSameUnderAnyLimit(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	text, more := "{\"id\":1}\n{\"id\":2,\"v\":\""+largeText+"\"}\n{\"id\":3}\n", "{\"id\":4}\n"
 	for _, c := range []struct {

@@ -68,6 +68,7 @@ func TestSeveralSegmentsAreUploadedAtOnceAndCommittedInOrder(t *testing.T) {
 }
 
 func TestSegmentsThatAreOvertakenTogetherAreAddedAgain(t *testing.T) {
+	tier.Slow(t)
 	for _, isSameSource := range []bool{false, true} {
 		for commit := range int64(tier.Rounds(t, 1, 3, 3)) {
 			tier.Bubble(t, func(t *testing.T) {

@@ -157,6 +157,7 @@ func asText(text string) string {
 // parts. Each run fails at first, and is overtaken by another one when it is repeated. Whatever
 // brings the events, the last values are the rows.
 func TestATopicOfChangeEventsIsTheTable(t *testing.T) {
+	tier.Slow(t)
 	faults := []fault.Fault{fault.Before, fault.After, fault.Late, fault.Short, fault.Missing, fault.Denied}
 	for seed := range uint64(tier.Rounds(t, 10, 40, 40)) {
 		for name, write := range transports {

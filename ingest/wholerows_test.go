@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -64,6 +65,7 @@ func (w *world) wantLostValue(what string, want bool) {
 
 // A growing file is read up to random lines, also between the events of a key update, with compactions in between.
 func TestTheTableFollowsUnsentColumnsRemovedFieldsAndKeyUpdates(t *testing.T) {
+	tier.Slow(t)
 	for seed, setting := range []string{"fold=last", "fold=partial", "order=event_time"} {
 		random := rand.New(rand.NewPCG(uint64(seed), 1))
 		w := newWorld(t, setting, smallest)

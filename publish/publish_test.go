@@ -55,7 +55,10 @@ func TestAPreviewIsDroppedIfTheColumnsChange(t *testing.T) {
 	tabletest.APreviewIsDroppedIfTheColumnsChange(t, deltaTables)
 }
 func TestAPreviewIsReadOnlyOnce(t *testing.T) { tabletest.APreviewIsReadOnlyOnce(t, deltaTables) }
-func TestOldFilesAreCollected(t *testing.T)   { tabletest.OldFilesAreCollected(t, deltaTables) }
+func TestOldFilesAreCollected(t *testing.T) {
+	tier.Slow(t)
+	tabletest.OldFilesAreCollected(t, deltaTables)
+}
 func TestATableOfAnotherTopicIsKept(t *testing.T) {
 	tabletest.ATableOfAnotherTopicIsKept(t, deltaTables)
 }

@@ -8,10 +8,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 func TestRowsThatAreBuiltAheadKeepTheirOrderAndThePlace(t *testing.T) {
+	tier.Slow(t)
 	topic := newTopic(t)
 	for i, field := range []string{`"z":1`, `"z":2`, `"z":3`, `"y":true`, `"x":1`, `"z":1.5`, `"x":2`} {
 		topic.add(fmt.Sprintf(`0:%d k={"n":%d,"pad":"%s",%s}`, i, i, strings.Repeat("x", 2<<20), field))

@@ -19,6 +19,7 @@ import (
 	icebergtable "github.com/ledgerfold/ledgerfold/cmd/compact-iceberg/iceberg"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
@@ -112,6 +113,7 @@ func catalogServer(t *testing.T, folder string) string {
 }
 
 func TestATableCanBeInACatalog(t *testing.T) {
+	tier.Slow(t)
 	t.Setenv("LEDGERFOLD_STORE", t.TempDir())
 	url := catalogServer(t, filepath.Join(t.TempDir(), "warehouse"))
 	run := func(p *program.Program, in string, words ...string) string {
@@ -161,6 +163,7 @@ func TestATableCanBeInACatalog(t *testing.T) {
 }
 
 func TestATableThatAthenaCannotReadGetsOneWarning(t *testing.T) {
+	tier.Slow(t)
 	for name, value := range map[string]string{"ACCESS_KEY_ID": "dummy", "SECRET_ACCESS_KEY": "dummy", "REGION": "us-east-1", "EC2_METADATA_DISABLED": "true"} {
 		t.Setenv("AWS_"+name, value)
 	}

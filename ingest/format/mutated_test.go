@@ -14,6 +14,8 @@ import (
 	"runtime/metrics"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // drain makes records of an input, to its end or the first error behind which it does not go on. Without
@@ -50,6 +52,7 @@ func drain(name string, input []byte) error {
 // were made right again. What comes of it is records, or an error that says
 // where the input is bad, within 64 MiB.
 func TestMutatedInputsAreTheInputsFault(t *testing.T) {
+	tier.Slow(t)
 	good := map[string][][]byte{
 		Kcat: {[]byte(`{"topic":"t","partition":0,"offset":1,"tstype":"create","ts":-1,"headers":["a","1","n",null],"key":"k\u0000\"é","payload":"{\"a\":1}"}` + "\n" + `{"topic":"t","partition":0,"offset":2,"key":{"a":[1]},"payload":null}`)},
 		Rpk:  {[]byte("{\n\"topic\":\"t\",\"key\":\"k\",\"value\":\"v\\ufffe\",\"headers\":[{\"key\":\"a\",\"value\":\"1\"}],\n\"timestamp\":5,\"partition\":0,\"offset\":0}\n{\"topic\":\"t\",\"partition\":0,\"offset\":1}")},

@@ -180,6 +180,7 @@ func TestAMinIOThatIsNotThereIsNamed(t *testing.T) {
 }
 
 func TestAServerThatEndsAtOnceIsQuoted(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", t.TempDir())
 	script := filepath.Join(dir, "minio")

@@ -242,6 +242,7 @@ func TestTheHintForAnUnwritableFolderIsNotAboutABucket(t *testing.T) {
 
 // Any keys, listed from any place, are in the order of their bytes.
 func TestListIsASortedRange(t *testing.T) {
+	tier.Slow(t)
 	element := rapid.StringMatching(`[ab.=_A0-]{1,3}`).Filter(func(s string) bool { return s != "." && s != ".." })
 	key := rapid.Custom(func(t *rapid.T) string {
 		return strings.Join(rapid.SliceOfN(element, 1, 3).Draw(t, "elements"), "/")

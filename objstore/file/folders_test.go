@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/store/staged"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -52,6 +53,7 @@ func (d *disk) forgetRemoved() {
 }
 
 func TestAPutLeavesEveryNameOfItsPathOnDisk(t *testing.T) {
+	tier.Slow(t)
 	disk, root := watchSyncs(t), filepath.Join(t.TempDir(), "new", "store")
 	stores := [2]*Store{{dir: root}, {dir: root}}
 	var stagedKeys []string

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/store/throttle"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/exit"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -215,6 +216,7 @@ func TestADownloadOfGoogleMayComeInChunksButNotCompressedOnTheWay(t *testing.T) 
 }
 
 func TestAnEmptyPageDoesNotEndTheListingOfACloud(t *testing.T) {
+	tier.Slow(t)
 	const blob = `<Blob><Name Encoded="true">%61</Name><Properties><Last-Modified>Thu, 01 Jan 2026 00:00:00 GMT</Last-Modified></Properties></Blob>`
 	for cloud, replies := range map[string][2]string{
 		"gcs":   {`{"kind":"storage#objects","nextPageToken":"n"}`, `{"kind":"storage#objects","items":[{"name":"a","size":"1"}]}`},

@@ -153,6 +153,7 @@ func wantNoSecret(t *testing.T, err error) {
 
 // There is no service, or its answer is a redirect or breaks off.
 func TestOtherAnswersAreErrorsWithoutSecrets(t *testing.T) {
+	tier.Slow(t)
 	var followed atomic.Int64
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { followed.Add(1) }))
 	defer elsewhere.Close()
@@ -247,6 +248,7 @@ func TestALostAnswerIsUnknownAndARetryFindsOut(t *testing.T) {
 }
 
 func TestAnUploadThatFailsLeavesNoParts(t *testing.T) {
+	tier.Slow(t)
 	eachClient(t, func(t *testing.T, service *service, s objstore.Store) {
 		secondPart := func(r *http.Request) bool { return r.URL.Query().Get("partNumber") == "2" }
 		for _, fails := range []func(*http.Request) bool{secondPart, creates} {

@@ -134,6 +134,7 @@ func TestADamagedCacheDoesNoHarm(t *testing.T) {
 }
 
 func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
+	testtier.Slow(t)
 	const limit, size = 100_000, 968 // 1000 with the digest
 	dir := t.TempDir()
 	others, unfinished := filepath.Join(dir, "ab", "mine.txt"), filepath.Join(dir, "ab", "new-123")
@@ -210,6 +211,7 @@ func TestABrokenCacheFailsNoFetch(t *testing.T) {
 // Caches that share a folder, as those of several processes do, return only what was put,
 // and stay near the limit.
 func TestProcessesShareACache(t *testing.T) {
+	testtier.Slow(t)
 	const limit, processes = 50_000, 4
 	dir := t.TempDir()
 	var all sync.WaitGroup

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	testtier "github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
@@ -177,6 +178,7 @@ func (s *damaging) ReadAt(ctx context.Context, key string, p []byte, off int64) 
 // Each byte of a segment is damaged in turn. Only the messages of that block fail, and
 // none if the byte is right when it is read again.
 func TestADamagedBlockHidesNoOther(t *testing.T) {
+	testtier.Slow(t)
 	topic := threeSegments(t)
 	second := testtopic.Tier(topic.Head().Originals).All()[1]
 	s := &damaging{Store: topic.Store, object: second.Object}

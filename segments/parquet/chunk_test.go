@@ -13,11 +13,13 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
 // TestPagesHaveTheirValuesAndAnIndexThatIsRight reads a file of several pages and row groups with the library.
 func TestPagesHaveTheirValuesAndAnIndexThatIsRight(t *testing.T) {
+	tier.Slow(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	number := func(among int) string { return fmt.Sprint(random.IntN(among) - among/2) }
 	kind := func(k declared.Kind) declared.Type { return declared.Type{Kind: k} }

@@ -7,9 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func TestTheTasksOfABackfillNeedTheMemoryOfItsPlan(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	p, dir := newPrograms(t), t.TempDir()
 	file := filepath.Join(dir, "f.yaml")

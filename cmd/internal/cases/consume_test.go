@@ -118,6 +118,7 @@ func (c *consumer) await(n int) bool {
 // processed, each rejected message is a dead letter, and the group has read all messages. Each
 // process gets the messages of a key in order.
 func TestAKilledConsumerLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	const messages = 300
 	rng := rand.New(rand.NewPCG(*killSeed, 0))
 	p := newPrograms(t)

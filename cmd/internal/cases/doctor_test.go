@@ -64,6 +64,7 @@ func credentials(s *service) []string {
 // The first create in a store that ignores If-None-Match fails and leaves no objects. When the
 // store is fixed, create succeeds.
 func TestAnUnfitStoreIsRefusedBeforeTheFirstCommit(t *testing.T) {
+	tier.Slow(t)
 	for _, store := range []string{"s3://bucket/prefix", "minio://it/bucket/prefix"} {
 		s := startService(t, dropCondition)
 		env := append(credentials(s), "LEDGERFOLD_STORE="+store)

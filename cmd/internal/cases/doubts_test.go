@@ -116,6 +116,7 @@ func TestADoubtShowsEverywhereUntilItIsAcknowledged(t *testing.T) {
 }
 
 func TestAFailingSourceShowsInTheHealth(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := newSyncedWorld(t)
 	w.write(t, w.input, "id,n\n1,2\n2,3\n,4\n")

@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // A purge refuses a value that it cannot read within the limit, which shows that the limit reaches it.
 func TestAnErasureRewritesTheTableWithinItsMemoryLimit(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	p, dir := newPrograms(t), t.TempDir()
 	rows := `{"id":"a","text":"small"}` + "\n" + `{"id":"b","text":"` + strings.Repeat("x", 20<<20) + `"}` + "\n"

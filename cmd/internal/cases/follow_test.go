@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // notifier is an S3 service that reports new objects to listeners, as MinIO does.
@@ -46,6 +48,7 @@ func (a *notifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // The interval is an hour, so the follower gets new messages only because the store reports
 // them.
 func TestMinIOReportsNewVersionsToAFollower(t *testing.T) {
+	tier.Slow(t)
 	a := &notifier{startService(t, nil), make(chan struct{}, 1), make(chan string, 100)}
 	server := httptest.NewServer(a)
 	t.Cleanup(server.Close)

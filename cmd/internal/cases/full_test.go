@@ -47,6 +47,7 @@ func fill(t *testing.T, dir string) {
 
 // All space of a disk is used, by a store and by others.
 func TestAFullDiskCanBeEmptied(t *testing.T) {
+	tier.Slow(t)
 	if os.Geteuid() != 0 {
 		tier.RunAs(t, 0) // to mount a disk
 		return

@@ -7,11 +7,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // compact gc keeps a version while reader read --hold reads it, and deletes it afterwards.
 // The hold of a killed reader ends with --hold-age.
 func TestAHeldVersionIsReadToItsEnd(t *testing.T) {
+	tier.Slow(t)
 	const messages = 2000
 	env := []string{"LEDGERFOLD_STORE=" + t.TempDir()}
 	must := func(stdin string, words ...string) {

@@ -10,10 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // TestATopicGoesToKafkaAndBack also follows the topic of Kafka, while a later copy to it continues.
 func TestATopicGoesToKafkaAndBack(t *testing.T) {
+	tier.Slow(t)
 	broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
 	defer broker.Close()
 	address := "kafka://" + broker.ListenAddrs()[0] + "/orders"

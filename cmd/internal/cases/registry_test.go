@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 const (
@@ -63,6 +65,7 @@ func withID(t *testing.T, id byte, value any, schemas ...string) []byte {
 
 // TestMessagesWithASchemaBecomeJSON takes Avro and Protobuf from Kafka, and rejects what has no schema.
 func TestMessagesWithASchemaBecomeJSON(t *testing.T) {
+	tier.Slow(t)
 	broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "events"))
 	defer broker.Close()
 	server := httptest.NewServer(http.HandlerFunc(registry))

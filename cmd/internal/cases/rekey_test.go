@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
@@ -72,6 +73,7 @@ func (f *eventFolder) has(want ...string) {
 }
 
 func TestAResyncRekeysTheRowsAndKeepsThemErased(t *testing.T) {
+	tier.Slow(t)
 	f := newEventFolder(t)
 	f.send(`r first {"id":1} {"id":1,"v":"a"}`, `r true {"id":2} {"id":2,"v":"b"}`, `r true {"id":3} {"id":3,"v":"c"}`, `r last {"id":4} {"id":4,"v":"d"}`)
 	f.expect(0, "", "compact", "sync", f.file)
@@ -112,6 +114,7 @@ func TestAResyncKeepsARowThatWasErasedAndSentAgainAndRekeyed(t *testing.T) {
 }
 
 func TestAResyncReplacesTheRowsOnlyAfterACompleteSnapshot(t *testing.T) {
+	tier.Slow(t)
 	f := newEventFolder(t)
 	f.send(`r first {"at":1} {"at":1,"v":"a"}`, `r true {"at":2} {"at":2,"v":"b"}`, `r last {"at":3} {"at":3,"v":"c"}`)
 	f.expect(0, "", "compact", "sync", f.file)

@@ -146,6 +146,7 @@ func TestTheCheckFailsForADeletedTableWhoseAddressHasAVariable(t *testing.T) {
 }
 
 func TestTheCheckFollowsEditsOfTheSyncFile(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	p, dir := newPrograms(t), t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "t.csv"), []byte("id\n1\n"), 0o644); err != nil {

@@ -305,6 +305,7 @@ func TestACrashPrintsNoSecret(t *testing.T) {
 // Data must not make a command connect to an address. The test writes the address of a service
 // into names, keys, values and unknown fields, and into a manifest in the place of an object.
 func TestAddressesComeFromFlagsAndVariables(t *testing.T) {
+	tier.Slow(t)
 	trap := startService(t, nil)
 	store := filepath.Join(t.TempDir(), "store")
 	env := []string{"LEDGERFOLD_STORE=" + store, "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret"}

@@ -18,6 +18,7 @@ import (
 // A signal stops a command that waits for input. Its exit code is 128 and the number of the
 // signal.
 func TestASignalEndsAnIngestThatWaits(t *testing.T) {
+	tier.Slow(t)
 	for _, test := range []struct {
 		signal syscall.Signal
 		want   int

@@ -15,6 +15,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // terminal is a real terminal with a process, and what a person sees on it.
@@ -163,6 +164,7 @@ func TestATableFitsTheWindow(t *testing.T) {
 }
 
 func TestErrorsAndHeadersAreColoured(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	p := newPrograms(t)
 	p.run("", "compact", "create", "orders")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/health"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -28,6 +29,7 @@ func TestAPipedStatusPrintsTheProblemsWithoutATopic(t *testing.T) {
 }
 
 func TestAFileThatStaysCutIsNamed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, othersArrive := range []bool{false, true} {
 		w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
@@ -72,6 +74,7 @@ func TestAFailingSourceWithoutATopicIsOKAgainOnceItIsRemoved(t *testing.T) {
 }
 
 func TestAnUnchangedSnapshotKeepsItsRejectsOnce(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := newAlarmWorld(t, rand.New(rand.NewPCG(1, 1)))
 	w.source = alarmSource{entry: "from: e.csv, key: id, snapshot: true, rejects: bad.jsonl", topic: "e"}

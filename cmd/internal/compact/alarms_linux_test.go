@@ -36,6 +36,7 @@ type fault struct {
 }
 
 func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
+	tier.Slow(t)
 	check := func(t *testing.T, count int, start func(*alarmWorld) alarmSource, known ...int) {
 		for i := range cmp.Or(*seeds, count) {
 			known = append(known, *firstSeed+i)

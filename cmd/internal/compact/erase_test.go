@@ -286,6 +286,7 @@ func TestForgetTakesThePathThatPublishTook(t *testing.T) {
 var lookalikes = []string{"ann ", " ann", "ann\t", "ann\r", "ann\n", "ann\u00a0", "\ufeffann", "ann,bob", `"ann"`, "Ann", " ", "-h", "--help", "--"}
 
 func TestEraseTakesAKeyAsItIsTyped(t *testing.T) {
+	tier.Slow(t)
 	shopStore(t)
 	for _, topic := range []string{"t", "lines"} { // with and without a key column
 		addKeys(t, topic, "stays", "ann", "bob")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
@@ -85,6 +86,7 @@ func fullTopic(t *testing.T) (store string, objects []string) {
 // Whichever object of a topic is missing or too short, all commands that look at the topic say so,
 // as long as it is, and no longer.
 func TestEveryMissingObjectIsNoticed(t *testing.T) {
+	tier.Slow(t)
 	store, objects := fullTopic(t)
 	metrics := filepath.Join(t.TempDir(), "ledgerfold.prom")
 	t.Setenv("LEDGERFOLD_METRICS_FILE", metrics)
@@ -137,6 +139,7 @@ func TestEveryMissingObjectIsNoticed(t *testing.T) {
 // A run that finds nothing to do takes at most 8 requests, also if these are too few to look for
 // missing objects.
 func TestAnIdleRunTakesFewRequests(t *testing.T) {
+	tier.Slow(t)
 	store, objects := fullTopic(t)
 	for _, want := range []int{8, 8} {
 		var answer struct{ Actual struct{ Gets, Puts int } }

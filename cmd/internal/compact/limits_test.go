@@ -53,6 +53,7 @@ func (silentStore) Get(ctx context.Context, _ string, _ int64) ([]byte, error) {
 }
 
 func TestAFunctionEndsBeforeItsTimeout(t *testing.T) {
+	tier.Slow(t)
 	withWorker(t, func(ctx context.Context, w *worker) {
 		w.store = silentStore{w.store}
 		request, stop := context.WithTimeout(ctx, time.Second)

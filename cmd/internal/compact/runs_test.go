@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -16,6 +17,7 @@ import (
 // A run over all topics opens only those that have something new. Most topics of the store are
 // empty, some are compacted, and one was deleted.
 func TestARunOverAllTopicsCostsWhatIsNew(t *testing.T) {
+	tier.Slow(t)
 	withWorker(t, func(ctx context.Context, w *worker) {
 		objects := count.New(new(mem.Store))
 		w.store = objects

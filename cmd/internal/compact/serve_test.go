@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-lambda-go/lambda/messages"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -194,6 +195,7 @@ func TestAServerCompletesRequestsBeforeItEnds(t *testing.T) {
 }
 
 func TestAnUnfinishedRequestDoesNotDelayTheEnd(t *testing.T) {
+	tier.Slow(t)
 	withWorker(t, func(ctx context.Context, w *worker) {
 		lifetime, end := context.WithCancel(ctx)
 		defer end()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // drawArbitraryFeed returns events of two keys whose times, positions and columns are unrelated, so no database explains them.
@@ -34,6 +36,7 @@ func drawArbitraryFeed(random *rand.Rand) *feed {
 
 // The search for stored rivals must find every row against which an event gets a verdict within one segment.
 func TestVerdictsOnArbitraryEventsDoNotDependOnTheCuts(t *testing.T) {
+	tier.Slow(t)
 	eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		f := drawArbitraryFeed(random)
 		f.wantSameInAllCuts(t, random, f.store(t, random, 0))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -314,6 +315,7 @@ func (f *feed) String() string {
 
 // The oracle is the database. Once all events have arrived, the table equals it, or has a doubt that misleading times have caused.
 func TestEventsInAnyOrderGiveTheTableOfTheDatabaseOrADoubt(t *testing.T) {
+	tier.Slow(t)
 	right, suspect := 0, 0
 	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		f := drawFeed(random)

@@ -27,6 +27,7 @@ import (
 
 // With layout=rows, nothing is copied by columns or whole, neither by a history nor by a compaction. So it is the oracle for both.
 func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
+	tier.Slow(t)
 	copiedWhole := make(map[string]int)
 	for seed := range uint64(tier.Rounds(t, 8, 15, 200)) {
 		got, fold, whole := play(t, seed, "layout=columns")

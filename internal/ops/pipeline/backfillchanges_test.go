@@ -19,6 +19,7 @@ import (
 )
 
 func TestABackfillThatEndsWithinAFileKnowsThatItsRestIsMissing(t *testing.T) {
+	tier.Slow(t)
 	var rows []string
 	for i := range 30000 {
 		rows = append(rows, fmt.Sprintf("I,order-%d,1", i))

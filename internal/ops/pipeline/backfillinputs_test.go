@@ -144,6 +144,7 @@ func TestABackfillOfAwkwardFilesEqualsASyncAndSeldomEndsEarly(t *testing.T) {
 }
 
 func TestABackfillTreatsTheRowsOfALaterPieceAsThoseOfTheWholeFile(t *testing.T) {
+	tier.Slow(t)
 	// newFile returns a folder whose file has 8000 rows and no line end after the last. Some of the rows lack their key.
 	newFile := func(options string, badRows ...int) (*world, string) {
 		rows := make([]string, 8000)

@@ -25,6 +25,7 @@ import (
 const shop = "{from: kafka://${BROKER}/shop.*, value: debezium, set: {fold: partial}}"
 
 func TestAPatternFollowsTheTopicsOfKafka(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, "sources: ["+shop+", "+stock+"]")
 	b := w.startBroker("BROKER")
 	w.Sync(":waiting stock:waiting")

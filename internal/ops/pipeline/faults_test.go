@@ -69,7 +69,10 @@ func killed(_ *world, n int64, kill func()) fault.Hook { return pipelinetest.Kil
 
 func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) { interrupt(t, 37, killed) }
 
-func TestTwoCyclesAtOnceLoseAndDoubleNothing(t *testing.T) { interrupt(t, 41, overtaken) }
+func TestTwoCyclesAtOnceLoseAndDoubleNothing(t *testing.T) {
+	tier.Slow(t)
+	interrupt(t, 41, overtaken)
+}
 
 func TestCyclesAreKilledAndOvertakenAtEachRequest(t *testing.T) {
 	tier.Third(t)

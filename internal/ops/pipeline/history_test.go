@@ -296,6 +296,7 @@ func (w *world) syncUnlessKilled(ctx context.Context, store *fault.Store) {
 }
 
 func TestKilledAndOverlappingCyclesFillAHistoryOnce(t *testing.T) {
+	tier.Slow(t)
 	for _, at := range []func(*world, int64, func()) fault.Hook{killed, overtaken} {
 		w := historyWorld(t, withHistory+", set: {fold: partial, retention: 0s, segment_bytes: 1KiB}")
 		for n, c := range [][2]string{{"I,a,1 U,a,2 I,b,1 D,b,1", "a=1 a=2 b=1 -b"}, {"D,b,1 U,a,3 U,a,4", "a=1 a=2 b=1 -b a=3 a=4"}} {

@@ -78,6 +78,7 @@ func (c *changingTable) writeOwn() {
 
 // The oracle: a topic has the doubt exactly if a stray was imported since the last resync, or was still there during it.
 func TestOnlyFilesOfAnotherTableRaiseItsDoubt(t *testing.T) {
+	tier.Slow(t)
 	for seed := range tier.Rounds(t, 4, 12, 150) {
 		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, delete-when: Op=D, file-order: name}]")
 		c := &changingTable{Rand: rand.New(rand.NewPCG(uint64(seed), 65)), w: w, isJSON: seed%2 == 0, isPartitioned: seed%3 == 0}

@@ -91,6 +91,7 @@ var retryable = []error{
 // A cycle is frozen before one of its requests. Meanwhile the source gets new data, and another cycle imports it
 // and collects all old versions.
 func TestAnOvertakenCycleNeverCallsForAPerson(t *testing.T) {
+	tier.Slow(t)
 	for _, s := range racedSources() {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -232,6 +233,7 @@ func TestAValueThatIsNoObjectGetsAWarningInATableWithFields(t *testing.T) {
 }
 
 func TestAnExcludedTopicHasNoAlarmAfterAnOutage(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/*', value: debezium}]")
 	b := w.startBroker("KAFKA")
 	b.create(1, "a", "b")

@@ -129,6 +129,7 @@ var origins = map[string]func(*folder) pipelinetest.Origin{
 }
 
 func TestARepairUndoesEditsOnlyWithConsent(t *testing.T) {
+	tier.Slow(t)
 	for name, origin := range origins {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,6 +18,7 @@ import (
 //   - It is not suspect while the files have come in the order of their names.
 //   - A resync is refused, or leaves the table right or suspect.
 func TestAFolderThatIsArchivedIsRightOrSuspect(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for seed := range tier.Rounds(t, 3, 20, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

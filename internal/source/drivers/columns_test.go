@@ -85,6 +85,7 @@ func TestAColumnNameThatIsUsedAgainIsADoubtUntilASnapshot(t *testing.T) {
 }
 
 func TestAColumnThatLeavesChangeEventsIsListed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const pg = "postgresql"
 	start := []string{`1 first t 1 {"a":1,"b":1,"c":1}`, `1 last t 2 {"a":1,"b":1,"c":1}`}

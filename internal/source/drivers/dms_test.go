@@ -26,6 +26,7 @@ func inDMS(t *testing.T, test func(f *folder)) {
 }
 
 func TestChangeFilesAreReadInTimeOrderUnderEveryDateLayout(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, sequence := range []string{"2006 01 02", "2006 01 02 15", "2006 01", "01 2006 02", "02 01 2006"} {
 		for _, delimiter := range []string{"/", "-", "_", ""} {
@@ -53,6 +54,7 @@ func TestChangeFilesAreReadInTimeOrderUnderEveryDateLayout(t *testing.T) {
 }
 
 func TestANewFullLoadReplacesTheTable(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ load, want string }{
 		"other rows":       {"1,x|3,c|4,d|", "1=x 3=c 4=d 9=z"},
@@ -110,6 +112,7 @@ func TestAReloadWithAnUntouchedPartLeavesTheSourceUsable(t *testing.T) {
 }
 
 func TestAReloadSurvivesKillsAndOverlaps(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for n := range 8 {
 		inDMS(t, func(f *folder) {
@@ -314,6 +317,7 @@ func (f *folder) putManyChanges(folder string) {
 }
 
 func TestANewLoadReplacesALoadThatWasRemovedLongAgo(t *testing.T) {
+	tier.Slow(t)
 	inDMS(t, func(f *folder) {
 		f.put("eu/"+load1, "1,a|", "eu/"+load2, "2,b|")
 		f.putManyChanges("eu")
@@ -386,6 +390,7 @@ func TestAShardThatReturnsAfterASweepEndsWithItsLastChange(t *testing.T) {
 }
 
 func TestALoadKeepsTheRowsOfAShardThatWasRemovedLongAgo(t *testing.T) {
+	tier.Slow(t)
 	inDMS(t, func(f *folder) {
 		f.put("us/"+load1, "1,a|", "eu/"+load1, "2,b|", "eu/"+change1, "U,2,b2|")
 		f.putManyChanges("us")

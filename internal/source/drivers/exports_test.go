@@ -10,6 +10,7 @@ import (
 )
 
 func TestTheNewestExportIsTheState(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, c := range [][3]string{
 		{"", "customers-9.csv", "customers-10.csv"},

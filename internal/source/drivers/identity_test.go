@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -17,6 +18,7 @@ func (w *world) link(name, target string) {
 }
 
 func TestAFileIsTheSameThroughAnyLink(t *testing.T) {
+	tier.Slow(t)
 	paths := []string{"release", "current", "other"}
 	for _, mode := range []string{"snapshot=false", "snapshot"} {
 		for _, first := range paths {

@@ -66,6 +66,7 @@ func TestALateFileIsToldWhenTheLaterOnesAreGone(t *testing.T) {
 }
 
 func TestFilesThatAreLongGoneAreForgotten(t *testing.T) {
+	tier.Slow(t)
 	inBoth(t, func(at string) {
 		w := newWorld(t)
 		w.bucket()

@@ -180,6 +180,7 @@ const (
 )
 
 func TestAMovedFileAddsNothing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for to, keepsOrder := range map[string]bool{
 		"done/day-1.csv": true, "handled/day-1.csv": true, "a/b/day-1.csv": true, "day-1.done.csv": true,
@@ -348,6 +349,7 @@ func (f *folder) rename(from, to string) {
 }
 
 func TestAMovedFileStillShowsThatALaterOneIsOlder(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, to := range []string{"done/b.csv", "eu/b.csv", "b_old.csv"} {
 		for how, move := range map[string]func(*folder, string, string){"renamed": (*folder).rename, "copied": (*folder).move} {
@@ -470,6 +472,7 @@ func TestGapsAreTheFilesThatAResyncWouldMiss(t *testing.T) {
 
 // The files have few different rows, so that many are equal.
 func TestAFolderThatBehavesWellIsRightAndNeverSuspect(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for seed := range tier.Rounds(t, 2, 4, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -541,6 +544,7 @@ func TestDatesThatEndWithTheirYearsAreReadInTheirOrder(t *testing.T) {
 }
 
 func TestNamesThatDoNotSortByTimeAreDoubtedIfTheirOrderMatters(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, names := range [][2]string{
 		{"part-f3a9.csv", "part-ab7c.csv"}, {"30-Nov.csv", "01-Dec.csv"}, {"30-11-26.csv", "01-12-26.csv"},

@@ -269,6 +269,7 @@ func manyRows(t *testing.T) (w *world, rows int) {
 }
 
 func TestARekeyingThatIsKilledHasEachRowOnceAndGoesOn(t *testing.T) {
+	tier.Slow(t)
 	w, rows := manyRows(t)
 	killed := errors.New("killed")
 	for try := 0; ; try++ {

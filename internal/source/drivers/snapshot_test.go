@@ -30,6 +30,7 @@ func drawExport(w *world, r *rand.Rand, folder string) string {
 }
 
 func TestASnapshotBecomesTheStateAfterAnyFailureOrRace(t *testing.T) {
+	tier.Slow(t)
 	options := []string{"key=id", "event-time=at", "snapshot", "allow-mass-delete"}
 	for seed, rule := range rules {
 		t.Run(rule, func(t *testing.T) {
@@ -121,6 +122,7 @@ func TestADoubtfulSnapshotDeletesNothing(t *testing.T) {
 }
 
 func TestARowThatEachSnapshotHasDoesNotExpire(t *testing.T) {
+	tier.Slow(t)
 	for _, rule := range rules {
 		w, renewals := newWorld(t, rule, "value_retention=100h"), 0
 		for range 9 {

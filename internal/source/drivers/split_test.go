@@ -45,6 +45,7 @@ func (w *world) messages() (all []string) {
 }
 
 func TestAnySplitIntoFilesAndImportsGivesTheSameTopic(t *testing.T) {
+	tier.Slow(t)
 	tier.FirstChecks(t, 20)
 	rapid.Check(t, func(r *rapid.T) {
 		dialect, rule := changeDialects[rapid.IntRange(0, len(changeDialects)-1).Draw(r, "dialect")], rapid.SampledFrom(rules).Draw(r, "rule")

@@ -142,6 +142,7 @@ func runShardedTask(f *folder, seed uint64, sweeps bool) *shardedTask {
 
 // The oracle is a topic that is too small to forget any file.
 func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	forgetful := 0
 	for seed := range uint64(tier.Rounds(t, 2, 5, 60)) {
@@ -171,6 +172,7 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 
 // The oracle is the folder: a resync may take it for complete only if no file is missing or changed.
 func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	accepted := 0
 	for seed := range uint64(tier.Rounds(t, 6, 9, 90)) {

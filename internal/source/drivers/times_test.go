@@ -42,6 +42,7 @@ func (w *world) eventTimeOf(key string) string {
 }
 
 func TestTheGreaterTimeOrNumberWins(t *testing.T) {
+	tier.Slow(t)
 	for _, times := range [][]string{
 		{"2026-12-01 10:00:00.000100", "2026-12-01T10:00:00.000100001Z", "1 Dec 2026 10:00:00.0009"},
 		{"1772600000.0000001", "1772600000.0000002", "1.7726000000001e9"},

@@ -62,6 +62,7 @@ func putAll(t *testing.T, s objstore.Store, keys ...string) {
 }
 
 func TestATreeIsListedInTheOrderOfBytes(t *testing.T) {
+	tier.Slow(t)
 	key := rapid.StringMatching(`[ab]([-.]?[ab0])?(/[ab]([-.]?[ab0])?){0,2}`)
 	rapid.Check(t, func(r *rapid.T) {
 		s, _ := serve(r, r.Cleanup, peers.NewNamespace(acceptWrites, rapid.IntRange(1, 6).Draw(r, "page")))

@@ -31,6 +31,7 @@ var streams = flag.Int("streams", 0, "number of random change streams; 0: as the
 //   - A stream that is only resent has no marked row.
 //   - The same stream in one import has the same unmarked rows.
 func TestEachStoredRowIsRightOrMarked(t *testing.T) {
+	tier.Slow(t)
 	n := *streams
 	if n == 0 {
 		n = tier.Rounds(t, 15, 150, 1000)

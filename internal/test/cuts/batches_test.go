@@ -133,6 +133,7 @@ func (s *stream) compare(t *testing.T, log brokerLog) (inBatches, oneByOne int64
 
 // The import that loses a commit adds its batches again, or finds that the other one has their records.
 func TestRivalImportsAddEachRecordOfTheirBatchesOnce(t *testing.T) {
+	tier.Slow(t)
 	for name, open := range brokerLogs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

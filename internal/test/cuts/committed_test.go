@@ -26,6 +26,7 @@ type story struct {
 // TestAPartitionGivesWhatItsCommittedRecordsAloneGive compares the import of a partition with that of a partition which has only the
 // committed records, and no transactions. A cycle after each step meets every transaction while it is open.
 func TestAPartitionGivesWhatItsCommittedRecordsAloneGive(t *testing.T) {
+	tier.Slow(t)
 	for name, generate := range map[string]func(*rand.Rand) story{"events": abortedEvents, "Avro": abortedSchemas} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

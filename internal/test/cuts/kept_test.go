@@ -57,6 +57,7 @@ type keptRows struct {
 const inventedSecret = "invented" // its default, which no row may get
 
 func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	test := func(t *testing.T, r *rand.Rand) {
 		h := drawKeptRows(&world{pipelinetest.NewWorld(t, ""), r})

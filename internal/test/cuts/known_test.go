@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -216,6 +217,7 @@ func TestTheLoadAfterAnEmptyFirstOneIsASecondLoad(t *testing.T) {
 }
 
 func TestTheDoubtAboutOldPartsEndsWhenDMSHasOverwrittenThem(t *testing.T) {
+	tier.Slow(t)
 	const late = manifest.DoubtLateFile
 	begin := func(t *testing.T) *world {
 		w := newWorld(t, dmsOptions)

@@ -198,6 +198,7 @@ func (w *world) sendsToPulsar(options string, records []record, schemas ...strin
 }
 
 func TestAValueIsInTheColumnOfItsFieldOrSuspect(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	test := func(t *testing.T, r *rand.Rand) {
 		h := drawRenamedFields(r)

@@ -59,6 +59,7 @@ func (v versioned) row(version, later int) map[string]string {
 // Producers move to another registry, which has some of the versions under any ids. The rows stay right, and the topic is suspect
 // once, unless the ids are the same. The versions that the topic knows may be registered in any order.
 func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	test := func(t *testing.T, r *rand.Rand) {
 		versions := drawVersions(r, 5)

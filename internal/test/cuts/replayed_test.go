@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/ops/resync"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -118,6 +119,7 @@ func TestAResyncAsksOnceAndBeforeItFollowsASchema(t *testing.T) {
 }
 
 func TestAKilledResyncLosesNoRenameIfItsDropIsReverted(t *testing.T) {
+	tier.Slow(t)
 	for at := int64(10); at < 70; at += 3 {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {
 			w, revert := dropsTwoRenames(t, []string{"name, title, label", "label"}[at%2])

@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -105,6 +106,7 @@ func TestAResyncReadsAnExportInBatchesUnlessAKeyWasErased(t *testing.T) {
 }
 
 func TestAResyncReadsChangesInBatchesUnlessTheyAreHeldBack(t *testing.T) {
+	tier.Slow(t)
 	const count = 20_000
 	rows := func(n int) string {
 		var list []string
@@ -159,6 +161,7 @@ func TestHeldBackRecordsReachTheLogBeforeTheDifferences(t *testing.T) {
 }
 
 func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		edited, want string
 		hasGap       bool
@@ -197,6 +200,7 @@ func TestAResyncLeavesWhatAFirstImportWould(t *testing.T) {
 }
 
 func TestAResyncThatIsKilledAtAnyRequestCanRunAgain(t *testing.T) {
+	tier.Slow(t)
 	for n, isReached := int64(0), true; isReached; n++ {
 		f := stopped(t)
 		first := int64(-1)

@@ -12,6 +12,7 @@ import (
 // TestHistoriesWithBulkImports leads the random histories with files that are large enough for column batches. The model has no
 // batches: no answer may depend on them.
 func TestHistoriesWithBulkImports(t *testing.T) {
+	tier.Slow(t)
 	const quick, full = 8, 150
 	count, reached := cmp.Or(*histories, tier.Rounds(t, 2, quick, full)), map[string]int{}
 	for i := 0; i < count && (*keepGoing || !t.Failed()); i++ {

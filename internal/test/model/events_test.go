@@ -28,6 +28,7 @@ func newEventHistory(seed uint64) *history {
 }
 
 func TestHistoriesOfEventTables(t *testing.T) {
+	tier.Slow(t)
 	count, reached := cmp.Or(*histories, tier.Rounds(t, 2, 12, 120)), map[string]int{}
 	for i := 0; i < count && (*keepGoing || !t.Failed()); i++ {
 		h := newEventHistory(*firstSeed + uint64(i))

@@ -24,6 +24,7 @@ import (
 // TestHistoriesWithAHistoryTable leads the random histories with a history table, which is switched on at some step and
 // often lags.
 func TestHistoriesWithAHistoryTable(t *testing.T) {
+	tier.Slow(t)
 	reached := map[string]int{}
 	count := cmp.Or(*histories, tier.Rounds(t, 2, 15, 100))
 	for seed := *firstSeed; seed < *firstSeed+uint64(count) && (*keepGoing || !t.Failed()); seed++ {

@@ -97,6 +97,7 @@ func TestSimulation(t *testing.T) {
 
 // TestSimulationWithFiles runs worlds in which most rows come as column batches.
 func TestSimulationWithFiles(t *testing.T) {
+	tier.Slow(t)
 	simulateCorners(t, newProfileWithFiles, 30, batchCorners)
 }
 

@@ -73,7 +73,7 @@ func Second(t testing.TB) {
 	})
 }
 
-// Slow puts a test into the second tier because of its time: it takes about a second or more, and quicker tests reach nearly all
+// Slow puts a test into the second tier because of its time: it takes about half a second or more, and quicker tests reach nearly all
 // the code that it does. It needs no peer, so it also runs in the first tier if the flag -run selects it.
 func Slow(t testing.TB) {
 	t.Helper()

@@ -73,6 +73,7 @@ func randomDigests(seed uint64, n int, words uint64) []segments.Digest {
 }
 
 func TestALookupFindsExactlyTheEntriesOfItsDigest(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		words := rapid.SampledFrom([]uint64{2, 7, 1 << 40}).Draw(t, "words")
 		var digests [][]segments.Digest

@@ -15,6 +15,7 @@ import (
 	"github.com/parquet-go/parquet-go/compress"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 )
 
@@ -109,6 +110,7 @@ func TestPagesInPiecesHaveTheRowsOfWholePages(t *testing.T) {
 }
 
 func TestADamagedPageInPiecesGivesNoRow(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	file := fileOf(t, mixedRows(2), parquet.Compression(&parquet.Snappy))
 	footer, err := ReadFooter(bytes.NewReader(file), int64(len(file)))

@@ -305,6 +305,7 @@ func (w *editWorld) step() {
 }
 
 func TestTheStatusFollowsEditedSyncFiles(t *testing.T) {
+	tier.Slow(t)
 	seeds := []uint64{1917, 3285, 3371} // rare histories in which two files read one topic
 	for seed := range uint64(tier.Rounds(t, 30, 100, 300)) {
 		seeds = append(seeds, seed)

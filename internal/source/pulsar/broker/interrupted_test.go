@@ -17,6 +17,7 @@ import (
 
 // Imports are stopped after random records, while consumers are closed and connections are lost at random frames.
 func TestInterruptedImportsAddEachMessageOnce(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Depth(t, 12, 100)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		partitions := int(seed % 3)

@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -91,6 +92,7 @@ func TestATrimUnderAReaderIsNoticed(t *testing.T) {
 }
 
 func TestAnImportEndsIfItsLastEntryIsTrimmed(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, 0)
 	w.send("a=1")
 	w.add()
@@ -128,6 +130,7 @@ func TestTheFirstImportTakesTrimmedKeysFromTheCompactedView(t *testing.T) {
 }
 
 func TestAnImportEndsIfACompactionRemovesTheLastMessage(t *testing.T) {
+	tier.Slow(t)
 	w := newWorld(t, 0)
 	w.send("a=1 b=1")
 	w.Compact("in")
