@@ -45,6 +45,7 @@ func TestProgramsOfRelease030TakeTurnsWithTodays(t *testing.T) {
 }
 
 func TestTablesOfRelease040AreRepairedAndKeepTheirTypes(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	old := releasetest.Build(t, "0.4.0", "compact", "compact-iceberg", "reader")
 	if got := inEngines(t, "upgrade.py", nil, old); got != "the tables are right\n" {

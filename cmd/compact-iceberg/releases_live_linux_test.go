@@ -48,10 +48,10 @@ func unpackLive(t *testing.T, release string) *releasetest.Folder {
 }
 
 func TestProgramsOfRelease040TakeTurnsWithTodays(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	old := takeTurnsOnArchives(t, "0.4.0")
 	t.Run("on Postgres and Pulsar", func(t *testing.T) {
-		tier.Third(t)
 		s := startLiveSources(t)
 		s.addPulsar()
 		s.takeTurns(old)

@@ -73,6 +73,9 @@ func TestARealHistoryFoldsToItsTree(t *testing.T) {
 	tier.Slow(t)
 	for _, kind := range []string{"folder", "s3", "minio"} {
 		t.Run(kind, func(t *testing.T) {
+			if kind == "minio" {
+				tier.Third(t)
+			}
 			t.Parallel()
 			w := newProgramsOn(t, kind)
 			lines, want := history(t), tree(t)

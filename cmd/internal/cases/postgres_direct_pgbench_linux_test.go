@@ -35,7 +35,7 @@ func checkBalances(t *testing.T, prepare func(*replica)) {
 		r.query("create publication lake for all tables")
 		stop := r.startPgbench()
 
-		const cycles = 8
+		cycles := tier.Depth(t, 3, 8)
 		var sums []string
 		for range cycles {
 			r.awaitTransactions(50)

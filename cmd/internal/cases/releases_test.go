@@ -239,9 +239,10 @@ func keptIn(t *testing.T, s objstore.Store, name string) string {
 }
 
 func TestProgramsOfRelease020TakeTurnsWithTodays(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	old := releasetest.Build(t, "0.2.0", "compact", "reader")
-	for _, turns := range [][]string{{"", old}, {old, ""}, {"", "", old}}[:tier.Depth(t, 1, 3)] {
+	for _, turns := range [][]string{{"", old}, {old, ""}, {"", "", old}} {
 		f := releasetest.Unpack(t, "0.2.0")
 		f.Programs = turns
 		f.Replay()

@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/ops/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/store/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/limits"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -135,6 +136,9 @@ func TestLargeRowsOfPostgresAreNeverLostAndTheirAdviceWorks(t *testing.T) {
 	for method, options := range map[string]string{"replication": "publication: lake", "select": "method: select"} {
 		for kind, body := range map[string]string{"text": "%s", "bytea": "decode(%s, 'base64')"} {
 			t.Run(method+" with "+kind, func(t *testing.T) {
+				if (method == "select") != (kind == "bytea") && *memorySeeds == 0 {
+					tier.Third(t) // the other two have each method and each kind
+				}
 				runMemoryHistories(t, func(t *testing.T) (string, func(sizedRow)) {
 					db := server.Create(t)
 					db.Query("create table t (id text primary key, n text, op text, body " + kind + ", junk text); create publication lake for all tables")

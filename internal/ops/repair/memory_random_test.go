@@ -42,6 +42,9 @@ func TestLargeRecordsAreNeverLostAndTheirAdviceWorks(t *testing.T) {
 	for name, start := range sizedSources {
 		t.Run(name, func(t *testing.T) {
 			tier.Second(t)
+			if !slices.Contains([]string{"JSON lines", "Parquet", "an export", "Kafka"}, name) && *memorySeeds == 0 {
+				tier.Third(t)
+			}
 			runMemoryHistories(t, start)
 		})
 	}

@@ -169,6 +169,7 @@ func TestAResyncWithLessMemoryKeepsARowThatItCannotRead(t *testing.T) {
 }
 
 func TestAnAuditThatCannotReadARowDoesNotCallItWrong(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "log.csv")
 	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, rejects: aside", name)
@@ -226,6 +227,7 @@ func TestRejectsTakeARecordOfKafkaThatCannotFit(t *testing.T) {
 }
 
 func TestRejectsTakeAMessageOfPulsarThatCannotFit(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	cluster := peers.Pulsar(t)
 	topic := cluster.Namespace(t, "public").Create("t", 0)

@@ -28,7 +28,7 @@ func repairInBatches(t *testing.T, server *peers.Database, method string) {
 		h.db.Query("create table t (id int primary key, n int, note text); create publication lake for table t;" +
 			"insert into t select g, g % 7, case when g % 3 > 0 then md5(g::text) end from generate_series(1, 9000) g")
 		h.cycle("")
-		for round, pick := range random.Perm(len(migrations)) {
+		for round, pick := range random.Perm(len(migrations))[:tier.Depth(t, 4, len(migrations))] {
 			if random.IntN(4) > 0 {
 				_, err := compactor.Run(t.Context(), h.topic, compactor.Job{})
 				h.must(err)

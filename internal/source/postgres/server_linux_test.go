@@ -159,8 +159,11 @@ func copyContinues(t *testing.T, server *peers.Database, method string) {
 				"alter table t alter n type bigint using n + id % 2",
 			} {
 				h.db.Query("select; " + event)
+				pausesLeft := tier.Depth(t, 5, 20)
+				h.env.Stop = func() bool { return pausesLeft > 0 }
 				for cycle := 0; !h.cycle(""); cycle++ {
 					unfinished++
+					pausesLeft--
 					h.shows(shown, fmt.Sprintf("in cycle %d after %q", cycle, event))
 					at := 50 * random.IntN(90)
 					h.db.Query(fmt.Sprintf("delete from t where id between %d + 1 and %[1]d + 40", at))

@@ -69,7 +69,14 @@ var contract = map[string]func(*world){
 		unfinished := 0
 		for _, event := range []string{"select 1", "alter table t add c int default 5", "update t set n = n + 1"} {
 			w.sql(event)
-			for !w.hurried("t", nil) {
+			pausesLeft := tier.Depth(w.T, 5, 20)
+			for {
+				r, err := w.importWith(source.Env{Stop: func() bool { return pausesLeft > 0 }}, "t", nil)
+				w.Must(err)
+				if !r.IsUnfinished {
+					break
+				}
+				pausesLeft--
 				w.same("the topic before the end of "+event, w.inTopic("t"), shown)
 				w.Equal("there is no point", w.Latest("t").AwaitsSnapshot(), shown == nil)
 				unfinished++

@@ -1,6 +1,6 @@
 // Package peers gives tests the real programs that Ledgerfold works with, in pinned versions. Each function
 // puts its test into the second tier (see package tier), and installs the peer in the user's cache on first use.
-// Spark, Trino, Airflow, Kubernetes and older releases of PostgreSQL put it into the third tier, so ask for them in a
+// Spark, Trino, Airflow, Kubernetes, PowerShell and older releases of PostgreSQL put it into the third tier, so ask for them in a
 // subtest if the test also has cheaper parts.
 package peers
 
@@ -109,7 +109,11 @@ func postgresRelease(t *testing.T, release string) string {
 // Shell returns the path of bash, fish, pwsh or zsh.
 func Shell(t *testing.T, name string) string {
 	t.Helper()
-	return filepath.Join(programs(t, "bash==5.2.37", "fish==4.6.0", "powershell==7.6.6", "zsh==5.9"), name)
+	if name == "pwsh" {
+		tier.Third(t)
+		return filepath.Join(programs(t, "powershell==7.6.6"), name)
+	}
+	return filepath.Join(programs(t, "bash==5.2.37", "fish==4.6.0", "zsh==5.9"), name)
 }
 
 func programs(t *testing.T, pins ...string) string {
