@@ -136,7 +136,7 @@ func TestLargeRowsOfPostgresAreNeverLostAndTheirAdviceWorks(t *testing.T) {
 	for method, options := range map[string]string{"replication": "publication: lake", "select": "method: select"} {
 		for kind, body := range map[string]string{"text": "%s", "bytea": "decode(%s, 'base64')"} {
 			t.Run(method+" with "+kind, func(t *testing.T) {
-				if (method == "select") != (kind == "bytea") && *memorySeeds == 0 {
+				if (method == "select") == (kind == "bytea") && *memorySeeds == 0 {
 					tier.Third(t) // the other two have each method and each kind
 				}
 				runMemoryHistories(t, func(t *testing.T) (string, func(sizedRow)) {

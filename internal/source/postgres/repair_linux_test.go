@@ -3,10 +3,12 @@ package postgres
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/tables"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -28,7 +30,11 @@ func repairInBatches(t *testing.T, server *peers.Database, method string) {
 		h.db.Query("create table t (id int primary key, n int, note text); create publication lake for table t;" +
 			"insert into t select g, g % 7, case when g % 3 > 0 then md5(g::text) end from generate_series(1, 9000) g")
 		h.cycle("")
-		for round, pick := range random.Perm(len(migrations))[:tier.Depth(t, 4, len(migrations))] {
+		picks := random.Perm(len(migrations))
+		if method == tables.BySelect {
+			slices.Reverse(picks) // so that the gate has each migration with one of the methods
+		}
+		for round, pick := range picks[:tier.Depth(t, len(picks)/2, len(picks))] {
 			if random.IntN(4) > 0 {
 				_, err := compactor.Run(t.Context(), h.topic, compactor.Job{})
 				h.must(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -159,7 +160,7 @@ func copyContinues(t *testing.T, server *peers.Database, method string) {
 				"alter table t alter n type bigint using n + id % 2",
 			} {
 				h.db.Query("select; " + event)
-				pausesLeft := tier.Depth(t, 5, 20)
+				pausesLeft := tier.Depth(t, 5, math.MaxInt)
 				h.env.Stop = func() bool { return pausesLeft > 0 }
 				for cycle := 0; !h.cycle(""); cycle++ {
 					unfinished++

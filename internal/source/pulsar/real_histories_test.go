@@ -25,7 +25,7 @@ var (
 // A seed decides what the producers, the operator and the kills do. It does not decide the broker's ids and times.
 func TestRealHistoriesEqualTheJavaReader(t *testing.T) {
 	peers.Pulsar(t)
-	count, compared, doubts := cmp.Or(*historyCount, tier.Depth(t, 4, 25)), 0, 0
+	count, compared, doubts := cmp.Or(*historyCount, tier.Depth(t, 6, 25)), 0, 0
 	for i := range uint64(count) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -69,7 +70,7 @@ var contract = map[string]func(*world){
 		unfinished := 0
 		for _, event := range []string{"select 1", "alter table t add c int default 5", "update t set n = n + 1"} {
 			w.sql(event)
-			pausesLeft := tier.Depth(w.T, 5, 20)
+			pausesLeft := tier.Depth(w.T, 5, math.MaxInt)
 			for {
 				r, err := w.importWith(source.Env{Stop: func() bool { return pausesLeft > 0 }}, "t", nil)
 				w.Must(err)
