@@ -15,19 +15,24 @@ import (
 // folder is on another file system, the linker just runs again.
 func linkOnce(folder, tool string, args []string) error {
 	output, buildID := linkerOutput(tool, args)
+	if buildID == "" {
+		return runTool(tool, args)
+	}
 	kept := filepath.Join(folder, fmt.Sprintf("%x.test", sha256.Sum256([]byte(buildID))))
-	if buildID != "" && os.Rename(kept, output) == nil {
+	if os.Rename(kept, output) == nil {
 		return nil
 	}
-	cmd := exec.Command(tool, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	if err := runTool(tool, args); err != nil {
 		return err
 	}
-	if buildID != "" {
-		_ = os.Link(output, kept)
-	}
+	_ = os.Link(output, kept)
 	return nil
+}
+
+func runTool(tool string, args []string) error {
+	cmd := exec.Command(tool, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	return cmd.Run()
 }
 
 // linkerOutput returns the file that a run of the linker writes, and its build id, which is a hash of all inputs and flags.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -10,10 +9,7 @@ import (
 
 func TestTheNextTierTakesAProgramOnlyIfItIsTheSame(t *testing.T) {
 	tier.Slow(t)
-	gate, folder := filepath.Join(t.TempDir(), "gate"), t.TempDir()
-	if err := os.Symlink(os.Args[0], gate); err != nil {
-		t.Fatal(err)
-	}
+	gate, folder := newGate(t), t.TempDir()
 	for i, step := range []struct {
 		linkerFlags string
 		kept        int

@@ -24,6 +24,16 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// newGate returns a new path under which the test binary runs as the gate.
+func newGate(t *testing.T) string {
+	t.Helper()
+	gate := filepath.Join(t.TempDir(), "gate")
+	if err := os.Symlink(os.Args[0], gate); err != nil {
+		t.Fatal(err)
+	}
+	return gate
+}
+
 // reportOn runs the tests of testdata/sample that match a pattern, with a value of the switch for the tiers.
 func reportOn(t *testing.T, tiers, pattern string) (r *report, printed *strings.Builder) {
 	t.Helper()
@@ -100,10 +110,7 @@ func TestAFilterThatMatchesNoTestIsAFault(t *testing.T) {
 // If a release of Go looks for the log of inputs in another place, this test fails, and the gate only becomes slower.
 func TestMeasuredResultsAreCachedUntilAnInputChanges(t *testing.T) {
 	tier.Slow(t)
-	gate := filepath.Join(t.TempDir(), "gate") // a new path, which is part of the key of a cached result
-	if err := os.Symlink(os.Args[0], gate); err != nil {
-		t.Fatal(err)
-	}
+	gate := newGate(t) // its path is part of the key of a cached result
 	for i, step := range []struct {
 		tiers    string
 		isCached bool
