@@ -74,12 +74,20 @@ func Second(t testing.TB) {
 }
 
 // Slow puts a test into the second tier because of its time: it takes about half a second or more, and quicker tests reach nearly all
-// the code that it does. It needs no peer, so it also runs in the first tier if the flag -run selects it.
+// the code that it does. It needs no peer, so it also runs in the first tier if the command line has -run, or a flag that is
+// not one of go test, such as a seed.
 func Slow(t testing.TB) {
 	t.Helper()
-	if IsSwitchedOn() || flag.Lookup("test.run").Value.String() == "" {
+	if IsSwitchedOn() || !isRunSpecific() {
 		Second(t)
 	}
+}
+
+func isRunSpecific() (is bool) {
+	flag.Visit(func(f *flag.Flag) {
+		is = is || f.Name == "test.run" || !strings.HasPrefix(f.Name, "test.")
+	})
+	return is
 }
 
 // Third puts the rest of a test into the third tier. Call it in a subtest if other parts belong to an earlier tier.

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"strings"
@@ -32,11 +33,29 @@ func TestTheSwitchTurnsSkipsIntoFailures(t *testing.T) {
 	for name, kind := range kinds {
 		for value, want := range map[string]string{"": kind.first, "0": kind.first, "1": kind.second, "yes": kind.second, "all": kind.third} {
 			home := t.TempDir()
-			cmd := exec.Command(os.Args[0], "-test.v")
+			cmd := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
 			cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, dataVariable + "=" + home, kindVariable + "=" + name, switchVariable + "=" + value}
 			if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), "--- "+want) || (err != nil) != (want == "FAIL") {
 				t.Errorf("%s with %s=%s: want %s, got %v\n%s", name, switchVariable, value, want, err, out)
 			}
+		}
+	}
+}
+
+var _ = flag.Int("seed", 0, "stands for the flags of seeded tests")
+
+// TestASlowTestRunsIfItIsAskedFor runs itself as a slow test of the first tier.
+func TestASlowTestRunsIfItIsAskedFor(t *testing.T) {
+	const childVariable = "LEDGERFOLD_TEST_IS_SLOW"
+	if os.Getenv(childVariable) != "" {
+		Slow(t)
+		return
+	}
+	for argument, want := range map[string]string{"-test.count=1": "SKIP", "-test.run=ASlowTest": "PASS", "-seed=2": "PASS"} {
+		cmd := exec.Command(os.Args[0], "-test.v", "-test.skip=TheSwitch", argument)
+		cmd.Env = []string{childVariable + "=1"}
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- "+want+": "+t.Name()) {
+			t.Errorf("with %s: want %s, got %v\n%s", argument, want, err, out)
 		}
 	}
 }
