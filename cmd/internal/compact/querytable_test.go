@@ -1,9 +1,10 @@
-package query
+package compact_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/ops/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
@@ -23,7 +24,7 @@ func TestColumnsNeedNoSecondReadOfTheLog(t *testing.T) {
 	health, err := j.StateOf(ctx, w.Topic, w.Head(), nil)
 	w.Must(err)
 	w.Must(folder.Delete(ctx, "_delta_log/00000000000000000000.json"))
-	tables, err := FindWith(ctx, j, w.Topic, health.Schemas)
+	tables, err := query.FindWith(ctx, j, w.Topic, health.Schemas)
 	if err != nil || len(tables) != 1 || len(tables[0].Columns) == 0 {
 		t.Errorf("got %+v, %v; want a table with columns", tables, err)
 	}
@@ -31,8 +32,8 @@ func TestColumnsNeedNoSecondReadOfTheLog(t *testing.T) {
 
 func TestPercentSignsInPaths(t *testing.T) {
 	for path, want := range map[string]string{"/5%/t": "'file:///5%25/t'", "/a%20b": "with %20 in its path", "/a #?é": "'/a #?é'"} {
-		table := Describe(t.Context(), manifest.PlaceDelta, path, nil)
-		if got := table.Note + table.Queries[SQL]; table.Address != path || !strings.Contains(got, want) {
+		table := query.Describe(t.Context(), manifest.PlaceDelta, path, nil)
+		if got := table.Note + table.Queries[query.SQL]; table.Address != path || !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", table.Address, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package query
+package compact_test
 
 import (
 	"encoding/json"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -46,7 +47,7 @@ func TestSnippetsHaveTheEndpointAndNoSecret(t *testing.T) {
 	} {
 		t.Setenv("AWS_PROFILE", c.profile)
 		for _, format := range []manifest.PlaceKind{manifest.PlaceDelta, manifest.PlaceIceberg} {
-			table := Describe(t.Context(), format, c.address, func(name string) string { return env[name] })
+			table := query.Describe(t.Context(), format, c.address, func(name string) string { return env[name] })
 			text := fmt.Sprint(table.Note, table.Queries)
 			if table.Address != c.plain || table.Endpoint != c.endpoint || !strings.Contains(text, c.want) {
 				t.Errorf("got %+v, want %q", table, c)
@@ -59,11 +60,11 @@ func TestSnippetsHaveTheEndpointAndNoSecret(t *testing.T) {
 }
 
 func TestNestedTypesFitOnOneLine(t *testing.T) {
-	for text, want := range map[string]TypeName{
+	for text, want := range map[string]query.TypeName{
 		`{"type":"array","elementType":{"type":"struct","fields":[{"name":"sku","type":"string"}]}}`: "array<struct<sku: string>>",
 		`{"type":"map","key":"string","value":{"type":"list","element-id":3,"element":"long"}}`:      "map<string, list<long>>",
 	} {
-		var got TypeName
+		var got query.TypeName
 		if err := json.Unmarshal([]byte(text), &got); err != nil || got != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}

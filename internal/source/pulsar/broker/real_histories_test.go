@@ -1,4 +1,4 @@
-package pulsar_test
+package broker_test
 
 import (
 	"cmp"

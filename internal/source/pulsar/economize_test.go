@@ -1,5 +1,0 @@
-package pulsar_test
-
-import "github.com/ledgerfold/ledgerfold/internal/test/tier"
-
-func init() { tier.Economize() }
