@@ -34,7 +34,7 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 	if err != nil || len(names) == 0 {
 		t.Fatalf("found %q, %v", names, err)
 	}
-	now := publicPackages(t, "../../..")
+	now := todaysPackages(t)
 	for _, name := range names {
 		for _, message := range incompatibleChanges(readAPI(t, name), now) {
 			if name != "testdata/0.4.0.api.zst" || !lostInRelease050.MatchString(message) {
@@ -176,7 +176,7 @@ func TestEachNewExportedNameIsMeantForUsers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	added := addedNames(readAPI(t, "testdata/"+lastRelease+".api.zst"), publicPackages(t, "../../.."))
+	added := addedNames(readAPI(t, "testdata/"+lastRelease+".api.zst"), todaysPackages(t))
 	for line := range strings.Lines(string(text)) {
 		name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
 		switch {
@@ -301,6 +301,18 @@ func qualified(object types.Object) string {
 	path := formerPaths.Replace(object.Pkg().Path())
 	folder := strings.TrimPrefix(strings.TrimPrefix(path, top), "/")
 	return cmp.Or(folder, object.Pkg().Name()) + "." + object.Name()
+}
+
+// loadedPackages keeps the result of todaysPackages. No test of this package is parallel.
+var loadedPackages []*types.Package
+
+// todaysPackages returns the public packages of the working tree. The caller must not change them.
+func todaysPackages(t *testing.T) []*types.Package {
+	t.Helper()
+	if loadedPackages == nil {
+		loadedPackages = publicPackages(t, "../../..")
+	}
+	return loadedPackages
 }
 
 // publicPackages returns the packages below a folder that other modules can import.

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -73,9 +74,11 @@ type pkg struct {
 	GoFiles, Imports []string
 }
 
+var listPackages = sync.OnceValues(exec.Command("go", "list", "-e", "-json=ImportPath,Dir,GoFiles,Imports", module+"...").Output)
+
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-e", "-json=ImportPath,Dir,GoFiles,Imports", module+"...").Output()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatal(err)
 	}
