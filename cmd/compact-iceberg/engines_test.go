@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,16 +33,15 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 }
 
 func TestEnginesReadWhatTheDocsSay(t *testing.T) {
-	compare := func(t *testing.T, inJava ...string) {
-		rows := inEngines(t, "readers.py", []string{peers.ClickHouse(t)}, append([]string{startBroker(t)}, inJava...)...)
-		if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
-			t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
-		}
+	clickHouse := peers.ClickHouse(t)
+	args := []string{startBroker(t)}
+	if withSparkAndTrino := tier.Depth(t, false, true); withSparkAndTrino {
+		args = slices.Concat(args, []string{peers.Trino(t), peers.Spark3(t)}, peers.Spark(t))
 	}
-	t.Run("without Spark", func(t *testing.T) { compare(t) })
-	t.Run("with Spark and Trino", func(t *testing.T) {
-		compare(t, append([]string{peers.Trino(t), peers.Spark3(t)}, peers.Spark(t)...)...)
-	})
+	rows := inEngines(t, "readers.py", []string{clickHouse}, args...)
+	if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
+		t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
+	}
 }
 
 func TestEnginesOfSpark3ReadOldDates(t *testing.T) {
