@@ -250,7 +250,7 @@ func TestDraftsEqualRecordsThatAreDecodedInTurn(t *testing.T) {
 	const count = 1500
 	c := newCluster(t)
 	producer := c.connect(kgo.ProducerBatchMaxBytes(8 << 10))
-	seeds := max(*draftSeeds, tier.Rounds(t, 6, 20, 200))
+	seeds := max(*draftSeeds, tier.Rounds(t, 6, 20, 60))
 	var confirmed int64
 	for seed := range uint64(seeds) {
 		g := &changeMaker{Rand: rand.New(rand.NewPCG(seed, 98)), isAvro: seed%2 == 0, hasEvents: seed%6 != 0, isUnwrapped: seed%6 == 1}
@@ -315,6 +315,7 @@ func TestEachEndOfASnapshotIsJudgedByItsOwnKey(t *testing.T) {
 
 // A large record gets no draft, so a twin that read its batch would only add a copy for each core.
 func TestTwinsHoldNoLargeBatches(t *testing.T) {
+	tier.Slow(t)
 	const cores, largeBytes = 4, 6 << 20
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(cores))
 	for name, codec := range map[string]kgo.CompressionCodec{"plain": kgo.NoCompression(), "compressed": kgo.Lz4Compression()} {

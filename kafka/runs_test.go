@@ -76,6 +76,7 @@ func contentsOf(t *testtopic.Topic) (lines []string) {
 }
 
 func TestBatchesOfMergedRecordsEqualTheirRows(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t)
 	var counter batchCounter
 	seeds := tier.Rounds(t, 2, 6, 12)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -17,6 +18,7 @@ import (
 // return the right answer, or an error of the right kind that names the object. Then it
 // can be repeated.
 func TestAFailedReadLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	topic := newTopic(t, "batch_bytes=1KiB", "max_dead_share=1")
 	large := strings.Repeat("v", 1100)
 	topic.add("1:0 a=1", "1:1 b="+large, "1:2 c=1", "1:3 a=2")

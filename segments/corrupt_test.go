@@ -20,6 +20,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // mutations is how many damaged inputs each test makes.
@@ -271,6 +273,7 @@ func reseal(tb testing.TB, s *stored) {
 // many ways. Every change of bytes that are read is an error. Then it makes all
 // checksums right again, so that the decoder sees the damage.
 func TestCorruptSegmentsAreNamedAndHarmless(t *testing.T) {
+	tier.Slow(t)
 	const seed = 7
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var good []*stored

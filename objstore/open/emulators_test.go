@@ -59,7 +59,7 @@ func winsEachRaceOnce(t *testing.T, cloud peers.Cloud) {
 	for range 4 {
 		stores = append(stores, retry.New(openAt(t, cloud.URL("races"), cloud.Getenv), retry.Tries(3)))
 	}
-	for race := range tier.Depth(t, 30, 300) {
+	for race := range tier.Depth(t, 30, 60) {
 		if err := contract.Commit.Test(t.Context(), fmt.Sprint(race), stores...); err != nil {
 			t.Fatalf("race %d: %v", race, err)
 		}

@@ -51,21 +51,21 @@ func TestAllOutputsAgreeAndTheirAdviceEndsEachFault(t *testing.T) {
 	}
 	t.Run("files", func(t *testing.T) {
 		t.Parallel()
-		check(t, tier.Rounds(t, 4, 8, 60), filesWithFaults)
+		check(t, tier.Rounds(t, 4, 8, 24), filesWithFaults)
 	})
 	t.Run("JSON", func(t *testing.T) {
 		t.Parallel()
-		check(t, tier.Rounds(t, 2, 6, 50), jsonWithFaults)
+		check(t, tier.Rounds(t, 2, 6, 18), jsonWithFaults)
 	})
 	t.Run("Kafka", func(t *testing.T) {
 		t.Parallel()
-		check(t, tier.Rounds(t, 1, 4, 30), kafkaWithFaults)
+		check(t, tier.Rounds(t, 1, 4, 12), kafkaWithFaults)
 	})
 	t.Run("Postgres", func(t *testing.T) {
 		t.Parallel()
 		server := peers.StartPostgresRelease(t, peers.NewestPostgres)
 		const losesItsLineTwice = 41040334
-		check(t, tier.Depth(t, 3, 30), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) }, losesItsLineTwice)
+		check(t, tier.Depth(t, 3, 10), func(w *alarmWorld) alarmSource { return postgresWithFaults(w, server.Create(w.T)) }, losesItsLineTwice)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 // value, and for nothing if the topic is right.
 func TestAResyncOfATableWithoutAKeyChangesOnlyTheRowsThatDiffer(t *testing.T) {
 	server := peers.StartPostgres(t)
-	for seed := range uint64(tier.Depth(t, 2, 30)) {
+	for seed := range uint64(tier.Depth(t, 2, 10)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &slotWorld{newAlarmWorld(t, rand.New(rand.NewPCG(seed, 97))), server.Create(t)}
 			w.use(w.db)

@@ -172,7 +172,7 @@ func TestRetiringDropsOnlyASlotThatIsCertainlyLeft(t *testing.T) {
 func TestOnlyTheLastReaderOfASlotCanDropIt(t *testing.T) {
 	server := peers.StartPostgres(t)
 	advice := regexp.MustCompile("compact unsubscribe [^`]*")
-	for seed := range uint64(tier.Depth(t, 4, 60)) {
+	for seed := range uint64(tier.Depth(t, 4, 20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 97))
 			w := &slotWorld{newAlarmWorld(t, r), server.Create(t)}

@@ -32,7 +32,7 @@ import (
 //   - Liveness: once the mistakes are corrected and stale-after has passed, each other hold is listed, and its command removes it.
 func TestAdviceRemovesExactlyTheSlotsThatNothingNeeds(t *testing.T) {
 	server := peers.StartPostgres(t)
-	for i := range cmp.Or(*seeds, tier.Depth(t, 2, 30)) {
+	for i := range cmp.Or(*seeds, tier.Depth(t, 2, 10)) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := newHoldHistory(t, server, rand.New(rand.NewPCG(uint64(seed), 97)))

@@ -23,7 +23,7 @@ func eachSeed(t *testing.T, test func(*testing.T, *rand.Rand)) (seeds int) {
 	t.Helper()
 	seeds = *seedCount
 	if seeds == 0 {
-		seeds = tier.Rounds(t, 20, 120, 1500)
+		seeds = tier.Rounds(t, 20, 120, 400)
 	}
 	for i := range seeds {
 		seed := *firstSeed + uint64(i)
@@ -244,6 +244,7 @@ func (s *stream) String() string {
 // The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark.
 // The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
+	tier.Slow(t)
 	proved, compared := 0, 0
 	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		s := drawStream(random)

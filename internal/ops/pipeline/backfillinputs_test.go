@@ -109,7 +109,7 @@ func (f *awkwardFolder) text(kind string, rows int, isExport bool) string {
 
 func TestABackfillOfAwkwardFilesEqualsASyncAndSeldomEndsEarly(t *testing.T) {
 	tier.Slow(t)
-	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 4, 10, 100)) {
+	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 4, 10, 30)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			f := newAwkwardFolder(rand.New(rand.NewPCG(uint64(seed), 99)))

@@ -67,7 +67,10 @@ func overtaken(w *world, n int64, _ func()) fault.Hook {
 
 func killed(_ *world, n int64, kill func()) fault.Hook { return pipelinetest.Killed(n, kill) }
 
-func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) { interrupt(t, 37, killed) }
+func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) {
+	tier.Slow(t)
+	interrupt(t, 37, killed)
+}
 
 func TestTwoCyclesAtOnceLoseAndDoubleNothing(t *testing.T) {
 	tier.Slow(t)

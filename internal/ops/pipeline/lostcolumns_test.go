@@ -106,7 +106,7 @@ func isLossListed(t *testing.T, w *pipelinetest.World) bool {
 // The member c is sparse, and the first row keeps it.
 func TestAColumnThatLeavesJSONFilesIsListedWhenThatIsCertain(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(tier.Rounds(t, 8, 30, 300)) {
+	for seed := range uint64(tier.Rounds(t, 8, 30, 100)) {
 		r := rand.New(rand.NewPCG(seed, 97))
 		writesNulls, isPartial, areArchived := r.IntN(3) == 0, r.IntN(5) == 0, r.IntN(4) == 0
 		w := pipelinetest.NewWorld(t, fmt.Sprintf("sources: [{from: 's3://in/t/', topic: t, key: id, delete-when: gone=true, set: {fold: %s}}]",

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/mysql/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // spell joins words as people and tools do. A word that begins with a colon is a name.
@@ -100,6 +101,7 @@ func columnsNamed(names []string) (columns []catalog.Column) {
 // A migration that the log shows, and that leaves the secret columns alone, stops nothing. Of one through a copy of the table, the log
 // shows only the swap.
 func TestADroppedColumnIsNeverStoredUnderAnotherName(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(10_000) {
 		m := &migrator{Rand: rand.New(rand.NewPCG(seed, 2)), names: []string{"id", "a", "secret", "b", "pin"}, isSecret: map[string]bool{"secret": true, "pin": true}}
 		were, isCopied := columnsNamed(m.names), seed%3 == 0

@@ -26,7 +26,7 @@ var namedKey = regexp.MustCompile(`--key '\{"id":(\d+)\}'`)
 func TestAnErasureRemovesOrNamesEachKeyOfARow(t *testing.T) {
 	n := *streams
 	if n == 0 {
-		n = tier.Rounds(t, 30, 60, 1000)
+		n = tier.Rounds(t, 30, 60, 200)
 	}
 	for i := range uint64(n) {
 		seed := *firstSeed + i

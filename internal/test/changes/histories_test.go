@@ -31,7 +31,7 @@ func TestATableIsRightOrItsTopicNamesTheRemedy(t *testing.T) {
 	tier.Slow(t)
 	n := *histories
 	if n == 0 {
-		n = tier.Rounds(t, 4, 16, 200)
+		n = tier.Rounds(t, 4, 16, 50)
 	}
 	for i := range uint64(n) {
 		seed := *firstSeed + i

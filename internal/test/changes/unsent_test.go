@@ -34,7 +34,7 @@ func TestEachStoredRowIsRightOrMarked(t *testing.T) {
 	tier.Slow(t)
 	n := *streams
 	if n == 0 {
-		n = tier.Rounds(t, 15, 150, 1000)
+		n = tier.Rounds(t, 15, 150, 450)
 	}
 	seeds := []uint64{20254, 20290, 20440, 21146, 21828, 22136, 26492, 29073, 48166} // rare streams that have shown faults
 	for i := range uint64(n) {

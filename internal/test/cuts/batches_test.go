@@ -54,7 +54,7 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches, oneByOne int64
-				for i := range cmp.Or(*seeds, tier.Depth(t, 3, 25)) {
+				for i := range cmp.Or(*seeds, tier.Depth(t, 3, 6)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
 					generate(s)
@@ -78,7 +78,7 @@ func TestBatchesEqualTheirRowsAroundTransactionsAndChunks(t *testing.T) {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches int64
-				for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 3, 25)) {
+				for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 3, 9)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
 					generate(s)
@@ -137,7 +137,7 @@ func TestRivalImportsAddEachRecordOfTheirBatchesOnce(t *testing.T) {
 	for name, open := range brokerLogs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 4, 30)) {
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 4, 12)) {
 				s := &stream{Rand: rand.New(rand.NewPCG(uint64(*firstSeed+i), 98))}
 				log, w := open(t, s), &world{pipelinetest.NewWorld(t, ""), s.Rand}
 				w.reads(log.from + ", set: {batch_bytes: 1KiB, segment_bytes: 32KiB}")

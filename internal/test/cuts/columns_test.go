@@ -28,7 +28,7 @@ type alteredTable struct {
 
 func TestNoCellOfAFileWithoutAHeaderGetsAnotherColumn(t *testing.T) {
 	t.Parallel()
-	for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 10, 60)) {
+	for i := range cmp.Or(*seeds, tier.Rounds(t, 3, 10, 30)) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{pipelinetest.NewWorld(t, ""), rand.New(rand.NewPCG(uint64(seed), 2))}

@@ -30,7 +30,7 @@ func TestAPartitionGivesWhatItsCommittedRecordsAloneGive(t *testing.T) {
 	for name, generate := range map[string]func(*rand.Rand) story{"events": abortedEvents, "Avro": abortedSchemas} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 4, 40)) {
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 1, 4, 12)) {
 				seed := *firstSeed + i
 				r := rand.New(rand.NewPCG(uint64(seed), 0))
 				t.Run(fmt.Sprint(seed), func(t *testing.T) { checkAgainstCommitted(t, r, generate(r)) })

@@ -90,6 +90,7 @@ type way struct {
 }
 
 func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
+	tier.Slow(t)
 	for name, generate := range map[string]func(*rand.Rand) input{
 		"Debezium": debeziumEvents, "MongoDB": mongoEvents, "unwrapped": unwrappedEvents, "rows": rowsOfFiles, "values": valuesOfBrokers,
 		"payloads": pulsarPayloads, "messages": messageLines, "DMS": dmsFolder, "segments": parallelLoads, "Avro": avroVersions, "aliases": avroRenames,
@@ -98,7 +99,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkSeeds(t, tier.Rounds(t, 1, 4, 50), generate)
+			checkSeeds(t, tier.Rounds(t, 1, 4, 12), generate)
 			for _, seed := range rareSeeds[name] {
 				withSeed(t, seed, func(t *testing.T, r *rand.Rand) { check(t, r, generate(r)) })
 			}

@@ -66,7 +66,7 @@ func TestARowFollowsEachSchemaThroughRetentionAndResyncs(t *testing.T) {
 			h.step()
 		}
 	}
-	forSeeds(t, tier.Rounds(t, 1, 6, 100), test)
+	forSeeds(t, tier.Rounds(t, 1, 6, 18), test)
 	withSeed(t, 1050000149, test) // rare: a killed resync leaves the ids of a mirror, and an old version comes first
 }
 

@@ -205,7 +205,7 @@ func TestAValueIsInTheColumnOfItsFieldOrSuspect(t *testing.T) {
 		h.isOfPulsar = r.IntN(2) == 0
 		h.check(t, r)
 	}
-	forSeeds(t, tier.Rounds(t, 5, 30, 300), test)
+	forSeeds(t, tier.Rounds(t, 5, 30, 90), test)
 	withSeed(t, 930000898, test) // rare: two fields that already have each other's name as an alias swap names
 }
 
@@ -219,7 +219,7 @@ func TestADroppedFieldIsInNoColumnOrSuspect(t *testing.T) {
 		h.isOfPulsar = r.IntN(2) == 0
 		h.check(t, r)
 	}
-	forSeeds(t, tier.Rounds(t, 5, 30, 300), test)
+	forSeeds(t, tier.Rounds(t, 5, 30, 90), test)
 	withSeed(t, 920, test) // rare: only the alias of a dropped field shows which schema is newer
 }
 

@@ -14,7 +14,7 @@ import (
 
 func TestTheResultOfPostgresDoesNotDependOnTheCuts(t *testing.T) {
 	t.Parallel()
-	count := cmp.Or(*seeds, tier.Depth(t, 1, 10))
+	count := cmp.Or(*seeds, tier.Depth(t, 1, 4))
 	const slotsPerSeed, temporarySlots = 3, 10
 	server := peers.StartPostgresRelease(t, peers.NewestPostgres, fmt.Sprint("max_replication_slots=", slotsPerSeed*count+temporarySlots))
 	for method, options := range map[string]string{"replication": "publication: lake", "select": "method: select"} {

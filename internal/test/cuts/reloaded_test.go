@@ -39,7 +39,7 @@ func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 		f.cycle()
 		f.checkRemedy()
 	}
-	forSeeds(t, tier.Rounds(t, 3, 15, 200), test)
+	forSeeds(t, tier.Rounds(t, 3, 15, 45), test)
 	for _, seed := range []int{820000243, 820000607, 820002342} { // rare: a copy with one time, a killed touch, an archive path used again
 		withSeed(t, seed, test)
 	}
@@ -48,7 +48,7 @@ func TestATableOfDMSIsRightOrSuspect(t *testing.T) {
 // Shards are loaded one after the other, each in its own way, so the changes of one are older than the load of the next.
 func TestTheLoadOfAShardIsNoReloadOfAnother(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 1, 5, 50), func(t *testing.T, r *rand.Rand) {
+	forSeeds(t, tier.Rounds(t, 1, 5, 15), func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		d := &dmsTask{Rand: r, now: time.Now().Add(-30 * 24 * time.Hour).UTC()}

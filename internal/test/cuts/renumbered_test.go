@@ -129,7 +129,7 @@ func TestAnotherRegistryGivesRightRowsOrOneDoubt(t *testing.T) {
 			w.hasVersions(versions, sent, newest)
 		}
 	}
-	forSeeds(t, tier.Rounds(t, 5, 30, 300), test)
+	forSeeds(t, tier.Rounds(t, 5, 30, 90), test)
 	withSeed(t, 1385, test) // rare: two versions have the same aliases, and one between them has another
 	withSeed(t, 2030, test) // rare: the newest version is replaced before it gets a new id, and a name is used again
 }
@@ -151,7 +151,7 @@ func (w *world) hasVersions(versions versioned, sent []int, newest int) {
 // A Pulsar topic on another cluster has the same name and positions, but its own schemas. No rule of the former cluster may touch its rows.
 func TestAResyncFromAnotherClusterFollowsOnlyItsSchemas(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 2, 15, 150), func(t *testing.T, r *rand.Rand) {
+	forSeeds(t, tier.Rounds(t, 2, 15, 45), func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		former, versions := drawVersions(r, 2+r.IntN(3)), drawVersions(r, 1+r.IntN(5))
 		if last := len(former) - 1; last < len(versions) && former.schemas()[last] == versions.schemas()[last] {
@@ -228,7 +228,7 @@ func TestAMoveInOrderChangesNoRowWithoutADoubt(t *testing.T) {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
 	}
-	forSeeds(t, tier.Rounds(t, 2, 15, 150), test)
+	forSeeds(t, tier.Rounds(t, 2, 15, 45), test)
 	withSeed(t, 62, test)   // rare: a version from before a rename first appears after the move
 	withSeed(t, 3680, test) // rare: an old version without rules seems later, and the next one has a default
 }

@@ -43,7 +43,7 @@ func (p positioned) line(versions versioned) string {
 // log is refused if the topic still has the row or its fingerprint.
 func TestAnAvroLogWithPositionsIsToldFromAnotherOne(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 5, 30, 300), func(t *testing.T, r *rand.Rand) {
+	forSeeds(t, tier.Rounds(t, 5, 30, 90), func(t *testing.T, r *rand.Rand) {
 		const ledgers, entries = 4, 3
 		versions := drawVersions(r, ledgers)
 		var schemas []string

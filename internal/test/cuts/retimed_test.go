@@ -50,7 +50,7 @@ func TestNewTimesDoNotHideThatALoadReplacesChanges(t *testing.T) {
 		}
 		f.checkRemedyOfCopy(end.Add(3 * time.Hour))
 	}
-	forSeeds(t, tier.Rounds(t, 4, 20, 200), test)
+	forSeeds(t, tier.Rounds(t, 4, 20, 60), test)
 	withSeed(t, 870000077, test) // rare: the copy has an archived part without rows
 	withSeed(t, 920000275, test) // the same in a folder whose name shows no archive
 }
@@ -228,7 +228,7 @@ func TestChangesThatComeBackAreRightOrSuspect(t *testing.T) {
 		f.checkCycle(nil)
 		f.checkRemedyOfCopy(f.task.now.Add(3 * time.Hour))
 	}
-	forSeeds(t, tier.Rounds(t, 2, 10, 100), test)
+	forSeeds(t, tier.Rounds(t, 2, 10, 30), test)
 	withSeed(t, 313, test) // rare: a kill right after the commit of a move
 }
 

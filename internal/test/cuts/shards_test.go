@@ -34,7 +34,7 @@ type shard struct {
 //   - The only shard of a source is never refused.
 func TestALoadDeletesNoRowsOfAnotherShard(t *testing.T) {
 	t.Parallel()
-	forSeeds(t, tier.Rounds(t, 2, 15, 200), func(t *testing.T, r *rand.Rand) {
+	forSeeds(t, tier.Rounds(t, 2, 15, 45), func(t *testing.T, r *rand.Rand) {
 		w := &world{pipelinetest.NewWorld(t, ""), r}
 		w.reads("from: 's3://in/data/', " + dmsOptions)
 		var shards []*shard

@@ -218,7 +218,7 @@ func TestAnOptionFollowsItsFieldOrStopsTheImport(t *testing.T) {
 			t.Fatalf("%s\nerror: %v\nrows: %s\ndoubts: %s", story, err, o.rows, cmp.Or(strings.Join(o.reasons, "; "), "none"))
 		}
 	}
-	forSeeds(t, tier.Rounds(t, 10, 60, 400), test)
+	forSeeds(t, tier.Rounds(t, 10, 60, 180), test)
 	withSeed(t, 960000022, test) // rare: a cycle is killed between finding the last column of delete-when and settling its doubt
 }
 

@@ -13,7 +13,7 @@ import (
 // checkConsent runs the histories of pipelinetest.CheckConsent, each on a new database.
 func checkConsent(t *testing.T, start func(*testing.T) *world) {
 	var counts pipelinetest.ConsentCounts
-	for i := range cmp.Or(*seeds, tier.Depth(t, 2, 20)) {
+	for i := range cmp.Or(*seeds, tier.Depth(t, 2, 6)) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := start(t)

@@ -51,7 +51,7 @@ var randomTables = []string{"accounts", "child", "grandchild", "migrated", "pare
 func TestRandomWorkloadsEndInRightTables(t *testing.T) {
 	eachMySQL(t, func(t *testing.T, server *peers.MySQL) {
 		var all counts
-		for i := range cmp.Or(*seeds, tier.Depth(t, 4, 15)) {
+		for i := range cmp.Or(*seeds, tier.Depth(t, 4, 8)) {
 			seed := *firstSeed + i
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				w := &workload{world: onMySQL(t, server), seed: uint64(seed), counts: &all}

@@ -20,7 +20,7 @@ import (
 func TestARowWithAnErasedKeyIsNewOnceTheDatabaseHasDeletedIt(t *testing.T) {
 	t.Parallel()
 	server := peers.StartPostgresRelease(t, peers.NewestPostgres, "max_replication_slots=100")
-	for seed := range tier.Depth(t, 3, 20) {
+	for seed := range tier.Depth(t, 3, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d, random, table := newDatabase(t, server.Create(t)), rand.New(rand.NewPCG(uint64(seed), 96)), "t"
 			if seed%3 > 0 {

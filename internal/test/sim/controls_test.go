@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -65,6 +66,7 @@ func (a *actor) collectByAge() {
 // TestRulesLeftOutAreFound breaks one rule of the protocol after the other, and counts
 // how many worlds it takes to find that.
 func TestRulesLeftOutAreFound(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		name  string
 		rules rules

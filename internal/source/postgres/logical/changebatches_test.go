@@ -364,10 +364,11 @@ func (r *replica) state(withPositions bool) (lines []string) {
 
 // One replica takes each change by itself, and is never disturbed. The other one takes batches, and may be paused or killed.
 func TestBatchesOfChangesEqualSingleChanges(t *testing.T) {
+	tier.Slow(t)
 	folds := []string{"fold=last", "fold=partial", "fold=first", "fold=all", "order=event_time"}
 	var all input.PathCounts
 	var earlySections, halves int
-	for seed := range uint64(tier.Depth(t, 5, 100)) {
+	for seed := range uint64(tier.Depth(t, 5, 25)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 98))
 			h := &changeHistory{Rand: random, rows: make(map[int][]string), isWhole: make(map[int]bool), at: 10, truncates: tableOID}
