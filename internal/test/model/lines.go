@@ -146,6 +146,12 @@ func Show(m *segments.Message) string {
 	if m.EventTime.Valid {
 		text += fmt.Sprintf(", event %s", m.Event().V)
 	}
+	if m.Change != (segments.ChangeID{}) {
+		text += fmt.Sprintf(", change %+v", m.Change)
+	}
+	if m.Exactness != segments.Exact {
+		text += fmt.Sprintf(", exactness %d", m.Exactness)
+	}
 	if m.Txn.Valid {
 		text += fmt.Sprintf(", txn %s", m.Txn.V)
 	}

@@ -715,6 +715,13 @@ func (t *Topic) TimeOfDelete(key []byte) (at segments.Null[segments.Millis], nan
 	return at, 0
 }
 
+// IsOlderOfTie reports whether a change event without a log position has the time of the event that its key holds, and was sent
+// before that one. It must lose, although it has come later.
+func (t *Topic) IsOlderOfTie(m *segments.Message) bool {
+	r := t.winner(t.List(View{Compacted: true, Uncommitted: true}), m.Key)
+	return r != nil && r.Change == m.Change && r.Event() == m.Event() && m.PublishTime < r.PublishTime
+}
+
 // Tick returns event times that grow with n. Each three share a millisecond: a whole one, one with microseconds, and
 // one with nanoseconds.
 func Tick(n int) segments.Instant {

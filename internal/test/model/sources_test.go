@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/record"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
@@ -192,6 +193,9 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 		}
 		m.Position, w.imported, at = at, at, at.NextEntry()
 		line := model.Line{ID: segments.Some(m.Position), Messages: []segments.Message{m}}
+		if s.has&changes != 0 && sent != nil && t.Settings.EventTimeOrder {
+			w.orderChange(t, s, &line.Messages[0])
+		}
 		if s.has&changes != 0 && t.Settings.Fold == manifest.FoldPartial && m.Value != nil {
 			line = wholeRow(line, membersOf(t.Get(m.Key, true)), t.IsUndecided(m.Key))
 		}
@@ -270,6 +274,16 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 		}
 	}
 	return records, want, lacks
+}
+
+// orderChange makes the message of a change event what a topic with order=event_time stores. The events have no position in a log.
+func (w *world) orderChange(t *model.Topic, s *dialect, m *segments.Message) {
+	m.Change = segments.ChangeID{Time: m.EventTime.V, LSN: record.NoPositionLSN}
+	w.reach("a change with an ordering id")
+	if s.has&publishTimes != 0 && t.IsOlderOfTie(m) {
+		m.EventTime.V--
+		w.reach("the older change of a tie")
+	}
 }
 
 // membersOf returns the members of a row's value. The row may be nil, and its value need not be an object.
