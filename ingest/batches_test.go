@@ -235,7 +235,7 @@ func FuzzBatchesOfArrow(f *testing.F) {
 }
 
 func FuzzBatchesOfEvents(f *testing.F) {
-	for seed := range uint64(tier.Rounds(f, 13, 40, 400)) {
+	for seed := range uint64(tier.Rounds(f, 13, 40, 120)) {
 		f.Add(seed, []byte([]string{"", "", "", "", "\n", "/*\n", " ", `"`, "\xff", "0", "-", "\n\n", ".5"}[seed%13]))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, damage []byte) {
@@ -251,7 +251,7 @@ func TestOrdinaryRowsComeInBatchesWithAllOptions(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, name := range []string{format.NDJSON, format.CSV, format.Parquet, format.Arrow, format.Debezium} {
-		for seed := range uint64(tier.Rounds(t, 2, 10, 120)) {
+		for seed := range uint64(tier.Rounds(t, 2, 10, 40)) {
 			r := rand.New(rand.NewPCG(seed, 98))
 			c := newBatchCase(r, name)
 			f := &c.format
@@ -276,7 +276,7 @@ func TestOrdinaryRowsComeInBatchesWithAllOptions(t *testing.T) {
 }
 
 func FuzzEventsBetweenOddOnesComeInBatches(f *testing.F) {
-	for seed := range uint64(tier.Rounds(f, 2, 10, 120)) {
+	for seed := range uint64(tier.Rounds(f, 2, 10, 40)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

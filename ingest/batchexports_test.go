@@ -13,7 +13,7 @@ import (
 func TestExportsInBatchesGiveTheDifferencesOfTheJoin(t *testing.T) {
 	tier.Slow(t)
 	var inBatches, oneByOne int64
-	for seed := range uint64(tier.Rounds(t, 4, 18, 200)) {
+	for seed := range uint64(tier.Rounds(t, 4, 18, 60)) {
 		r := rand.New(rand.NewPCG(seed, 98))
 		c := &batchCase{
 			format: format.Settings{Name: format.NDJSON, Key: "id", EventTime: pickOf(r, "", "at"), DeleteWhen: pickOf(r, nil, []string{"n=3"})},

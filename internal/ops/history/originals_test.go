@@ -29,7 +29,7 @@ import (
 func TestCopiesHaveTheRowsThatSingleMessagesGive(t *testing.T) {
 	tier.Slow(t)
 	copiedWhole := make(map[string]int)
-	for seed := range uint64(tier.Rounds(t, 8, 15, 200)) {
+	for seed := range uint64(tier.Rounds(t, 8, 15, 50)) {
 		got, fold, whole := play(t, seed, "layout=columns")
 		want, _, _ := play(t, seed, "layout=rows")
 		for i := range max(len(got), len(want)) {

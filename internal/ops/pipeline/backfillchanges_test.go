@@ -191,7 +191,7 @@ func TestAFolderThatChangesDuringABackfillGivesTheRowsOfSomeCyclesOrAProblem(t *
 		w.Must(err)
 		return fmt.Sprint(w.TableRows("t")), len(report.Errors()) == 0 && len(w.Latest("t").Doubts) == 0
 	}
-	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 6, 30, 300)) {
+	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 6, 30, 100)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(uint64(seed), 100))

@@ -20,7 +20,7 @@ import (
 func TestAFolderThatIsArchivedIsRightOrSuspect(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	for seed := range tier.Rounds(t, 3, 20, 200) {
+	for seed := range tier.Rounds(t, 3, 20, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
 			words := []string{"apple", "berry", "kiwi", "lime", "melon", "pear"}

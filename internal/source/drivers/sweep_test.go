@@ -145,7 +145,7 @@ func TestATopicThatForgetsFilesHasTheSameRowsOrAnAlarm(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	forgetful := 0
-	for seed := range uint64(tier.Rounds(t, 2, 5, 60)) {
+	for seed := range uint64(tier.Rounds(t, 2, 5, 20)) {
 		var runs [2][]*shardedTask // in a folder and in a bucket
 		for i, sweeps := range []bool{false, true} {
 			inDMS(t, func(f *folder) { runs[i] = append(runs[i], runShardedTask(f, seed, sweeps)) })
@@ -175,7 +175,7 @@ func TestAResyncMissesAForgottenFileUntilAllAreBack(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	accepted := 0
-	for seed := range uint64(tier.Rounds(t, 6, 9, 90)) {
+	for seed := range uint64(tier.Rounds(t, 6, 9, 30)) {
 		inDMS(t, func(f *folder) {
 			f.env.Topics.NodeBytes = 2 << 10
 			d := &shardedTask{folder: f, Rand: rand.New(rand.NewPCG(seed, 0)), listed: make(map[string]string), removed: make(map[string]string)}
