@@ -123,6 +123,9 @@ func (u *unsent) correctLate(ctx context.Context) error {
 				replaced[f] = held
 			}
 			line.add(m)
+			if m == k.lastStored && k.hasDeleted(line.winner) {
+				line.winner = k.winner
+			}
 			for _, f := range fillsAfter[m] {
 				f.correct(&line, isTrimmed)
 			}
@@ -135,6 +138,12 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// hasDeleted reports whether a key holds a delete instead of a stored row with a later time. That row has then expired, or has lost to a
+// delete that has. The linked messages need not reach back to that delete.
+func (k *key) hasDeleted(row *message) bool {
+	return k.winner != nil && k.winner.deletes && !row.deletes && k.winner.time.Before(row.time)
 }
 
 // arrivedAfter returns the last message that counts for a row: the one before it, or before the delete of its key update.

@@ -159,3 +159,20 @@ func TestAFurtherResendKeepsTheMarkOfAKeyUpdateWhoseOldRowIsTrimmed(t *testing.T
 		to.wantDoubt(manifest.DoubtLostValue, true)
 	}
 }
+
+// The log still has a row that has lost to a delete. That delete has expired, and an older one has taken its place.
+func TestARowThatHasLostToAnExpiredDeleteGivesNoColumns(t *testing.T) {
+	for want, last := range map[string][]event{
+		"1 inexact, 9=Z": {update(7, 1, unsent)},
+		"1=B, 9=Z":       {update(3, 1, "B"), update(7, 1, unsent)},
+	} {
+		to := newTopic(t, "order=event_time", "tombstone_retention=1h")
+		to.send(withoutLSNs(remove(6, 1), null(1))...)
+		to.send(withoutLSNs(update(4, 1, "A"))...)
+		to.expireDeletes()
+		to.send(withoutLSNs(remove(2, 1), null(1))...)
+		to.compact()
+		to.send(withoutLSNs(last...)...)
+		to.wantRows(want)
+	}
+}
