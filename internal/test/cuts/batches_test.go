@@ -64,7 +64,7 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 					})
 				}
 				t.Logf("%d records came in batches, and %d one by one", inBatches, oneByOne)
-				if inBatches <= oneByOne {
+				if inBatches <= oneByOne && areSeedsTypical() {
 					t.Error("most records must come in batches")
 				}
 			})
@@ -87,13 +87,16 @@ func TestBatchesEqualTheirRowsAroundTransactionsAndChunks(t *testing.T) {
 						inBatches += batched
 					})
 				}
-				if inBatches == 0 {
+				if inBatches == 0 && areSeedsTypical() {
 					t.Error("no record came in a batch")
 				}
 			})
 		}
 	}
 }
+
+// areSeedsTypical reports whether totals over the seeds say anything: the seeds are those of the tiers, or there are many.
+func areSeedsTypical() bool { return *seeds == 0 && *firstSeed == 0 || *seeds >= 20 }
 
 func (s *stream) compare(t *testing.T, log brokerLog) (inBatches, oneByOne int64) {
 	setting := pick(s.Rand, "fold: last", "fold: last", "order: event_time", "fold: partial", "fold: first", "fold: all")

@@ -24,7 +24,7 @@ func TestHistoriesOfChangesInEventOrder(t *testing.T) {
 		}
 		ties += o.reached["the older change of a tie"]
 	}
-	if *histories == 0 && !t.Failed() && ties == 0 {
+	if isDefault := *histories == 0 && *firstSeed == 1; isDefault && !t.Failed() && ties == 0 {
 		t.Error("no history has a tie that the earlier arrival wins")
 	}
 }
