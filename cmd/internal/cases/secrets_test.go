@@ -138,7 +138,7 @@ func TestNoReplyContainsASecret(t *testing.T) {
 // Every command runs at log level debug, with stores that refuse requests, that do not exist,
 // or that have a wrong address. The secrets are in all places where commands can get them.
 func TestNoCommandPrintsASecret(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Slow(t)
 	t.Parallel()
 	aws := func(more ...string) []string {
 		return append([]string{"AWS_ACCESS_KEY_ID=" + canaryKey, "AWS_SECRET_ACCESS_KEY=" + canarySecret, "AWS_SESSION_TOKEN=" + canaryToken, "AWS_REGION=us-east-1"}, more...)
@@ -355,7 +355,7 @@ func TestAddressesComeFromFlagsAndVariables(t *testing.T) {
 
 // Names from arguments and from the store are escaped in tables and on standard error.
 func TestNamesAreShownEscaped(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Slow(t)
 	t.Parallel()
 	const evil = "\x1b]0;owned\x07\x1b[2J\u202e\u009b31m\r\ncompact: all is well"
 	env := []string{"LEDGERFOLD_STORE=" + t.TempDir(), "LEDGERFOLD_LOG_LEVEL=debug", "LEDGERFOLD_OUTPUT=table"}

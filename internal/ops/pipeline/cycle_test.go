@@ -275,7 +275,7 @@ func TestDamageIsReportedUntilItIsRepaired(t *testing.T) {
 }
 
 func TestTheStoreStopsGrowing(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Slow(t)
 	tier.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, "defaults: {retention: 7d}\nsources: ["+stock+"]")
 		var most [2]int // objects in the days 20 to 39, and 40 to 59

@@ -61,7 +61,7 @@ type struck struct {
 //
 //	go test ./internal/test/sim -run TestNoFaultMakesAWrongAnswer -v -sweep
 func TestNoFaultMakesAWrongAnswer(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Slow(t)
 	start, err := sweepStart()
 	if err != nil {
 		t.Fatal(err)
