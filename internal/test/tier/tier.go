@@ -3,7 +3,7 @@
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
 // LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), slow tests, and more
 // rounds of the seeded tests. Then a test that cannot run fails.
-// LEDGERFOLD_TEST_PEERS=all adds the third tier: the seeded tests at their full depth, and peers
+// LEDGERFOLD_TEST_PEERS=all adds the third tier: still more rounds, and peers
 // that take too long for each run of the gate, such as Spark, a browser or an older server.
 //
 // Tests skip only through this package; internal/test/arch checks that. A test that leaves work to a later tier
