@@ -246,7 +246,7 @@ func (s *stream) String() string {
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	tier.Slow(t)
 	proved, compared := 0, 0
-	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
+	check := func(t *testing.T, random *rand.Rand) {
 		s := drawStream(random)
 		whole := s.store(t, func() (bool, bool) { return false, false })
 		proved += s.wantRightOrMarked(t, whole)
@@ -265,7 +265,11 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &s, oneIn, got, want)
 			}
 		}
-	})
+	}
+	seeds := eachSeed(t, check)
+	for name, seed := range map[string]uint64{"rows behind a resent null": 1330000040, "copies that have lost and differ": 1330001974} {
+		t.Run(name, func(t *testing.T) { check(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
 	t.Logf("%d inherited docs were right, and %d streams were compared with their cuts", proved, compared)
 	if seeds >= 60 && min(proved, compared) < seeds/2 {
 		t.Errorf("only %d inherited docs were compared with the database, and %d streams with their cuts", proved, compared)

@@ -104,7 +104,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		fillsAfter[arrived] = append(fillsAfter[arrived], f)
 		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
-		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
+		if !(f.maySearch() || f.maySearchBehindNull()) || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
 			continue
 		}
 		if time, isSet := since[f.from]; !isSet || arrived.time.Before(time) {
@@ -164,6 +164,12 @@ func (f *fill) maySearch() bool {
 	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
+// maySearchBehindNull reports whether the choice for a row without an id can be corrected if its key holds a null. A resent null takes
+// the time of the newest row, so the rows that follow it all lose, and the last one need not be the newest.
+func (f *fill) maySearchBehindNull() bool {
+	return !f.IsInsert && !f.hasID() && f.hasColumnTime && f.trust == certain
+}
+
 // correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
 func (f *fill) correct(t *timeline, isTrimmed bool) {
 	switch {
@@ -176,6 +182,10 @@ func (f *fill) correct(t *timeline, isTrimmed bool) {
 			f.follow(t.loser)
 		}
 		f.follow(t.winner)
+	case t.winner.isNull() && f.maySearchBehindNull():
+		if found := t.before(f.message); found != nil {
+			f.follow(found)
+		}
 	case f.maySearch():
 		if found := t.before(f.message); found != nil {
 			f.follow(found)

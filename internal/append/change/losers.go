@@ -65,7 +65,9 @@ func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, 
 		}
 		k := e.keys[string(m.Key)]
 		isLast := m.Position.After(k.oldestAt)
-		isNewest := m.Position.After(k.winnerAt) && record.UniqueID(m).Compare(k.newest.id) > 0
+		id := record.UniqueID(m)
+		isLaterCopy := k.newest.hasID() && id == k.newest.id && m.Position.After(k.newestAt)
+		isNewest := isLaterCopy || m.Position.After(k.winnerAt) && id.Compare(k.newest.id) > 0
 		if !isLast && !isNewest {
 			continue
 		}
