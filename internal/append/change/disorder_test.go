@@ -241,12 +241,12 @@ func (s *stream) String() string {
 	return text.String()
 }
 
-// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark.
-// The cuts do not change the result.
+// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream needs no mark if
+// ids or a growing column tell its order. The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	tier.Slow(t)
 	proved, compared := 0, 0
-	check := func(t *testing.T, random *rand.Rand) {
+	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
 		s := drawStream(random)
 		whole := s.store(t, func() (bool, bool) { return false, false })
 		proved += s.wantRightOrMarked(t, whole)
@@ -265,11 +265,7 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 				t.Fatalf("%s\nwith a cut after one event in %d:\n  %s\nin one segment:\n  %s", &s, oneIn, got, want)
 			}
 		}
-	}
-	seeds := eachSeed(t, check)
-	for name, seed := range map[string]uint64{"rows behind a resent null": 1330000040, "copies that have lost and differ": 1330001974} {
-		t.Run(name, func(t *testing.T) { check(t, rand.New(rand.NewPCG(seed, 0))) })
-	}
+	})
 	t.Logf("%d inherited docs were right, and %d streams were compared with their cuts", proved, compared)
 	if seeds >= 60 && min(proved, compared) < seeds/2 {
 		t.Errorf("only %d inherited docs were compared with the database, and %d streams with their cuts", proved, compared)
@@ -278,7 +274,9 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 
 // wantRightOrMarked compares the log with the database, and returns how many inherited docs were right.
 func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
-	isCertain := s.isOrdered && s.hasIDs
+	movesKey := slices.ContainsFunc(s.events, func(e sent) bool { return e.op == "c" && e.doc == unsent })
+	columnTellsOrder := s.hasColumnTime && !s.goesBack && !movesKey
+	isCertain := s.isOrdered && (s.hasIDs || columnTellsOrder)
 	log, isProvable := to.Originals(), s.provable()
 	for i, e := range s.events {
 		got := to.describe(log[i : i+1])

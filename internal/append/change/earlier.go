@@ -47,8 +47,14 @@ type key struct {
 	winnerTxn  segments.Null[segments.TxnID] // only while that is open
 
 	// Under order=event_time: the winner, or a change with a greater id that has lost to it.
-	newest   *message
-	newestAt segments.Position
+	newest *message
+	copies []storedMessage // the first and the last of its copies that have lost
+}
+
+// storedMessage is a message of the topic with its position.
+type storedMessage struct {
+	*message
+	at segments.Position
 }
 
 // view is what the stage reads of a topic. An open transaction is usually that of the import itself.

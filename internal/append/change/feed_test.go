@@ -199,7 +199,7 @@ func (f *feed) hidesOrder(first, second event) bool {
 		return (isSentAlike || f.hasJitter) && (first.step <= f.readAt) != (first.time() <= second.step)
 	case isOvertaken && newer.op == "c" && (older.op == "d" || older.op == "t") && newer.hasOldColumn():
 		return true // it loses to the row that the delete has not yet removed
-	case isOvertaken && newer.op == "c" && newer.hasOldColumn():
+	case isOvertaken && newer.op == "c" && newer.hasOldColumn() && !older.hasOldColumn():
 		return true // the column decides between it and the deleted row, which has come late
 	case f.database == "mysql":
 		looksResent := f.hasMoved && newer.binlogFile < older.binlogFile

@@ -73,6 +73,9 @@ func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
 func (u *unsent) setStoredTimes(k *key) {
 	held := cmp.Or(k.winner, &message{time: fold.Untimed})
 	for _, m := range k.messages() {
+		if m.fill != nil {
+			m.fill.meetsNull = held.isNull()
+		}
 		if m.takesTime {
 			m.time = held.time
 		}
@@ -104,7 +107,10 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		fillsAfter[arrived] = append(fillsAfter[arrived], f)
 		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
-		if !(f.maySearch() || f.maySearchBehindNull()) || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
+		if winner == nil || winner.time.Before(arrived.time) {
+			continue
+		}
+		if needsLog := f.maySearchBehindNull() || f.maySearch() && !f.mayFollow(winner); !needsLog {
 			continue
 		}
 		if time, isSet := since[f.from]; !isSet || arrived.time.Before(time) {
@@ -140,8 +146,8 @@ func (u *unsent) correctLate(ctx context.Context) error {
 	return nil
 }
 
-// hasDeleted reports whether a key holds a delete instead of a stored row with a later time. That row has then expired, or has lost to a
-// delete that has. The linked messages need not reach back to that delete.
+// hasDeleted reports whether a key holds a delete instead of a stored row with a later time. That happens once the row has expired, or
+// the delete that it had lost to. The linked messages need not reach back to that delete.
 func (k *key) hasDeleted(row *message) bool {
 	return k.winner != nil && k.winner.deletes && !row.deletes && k.winner.time.Before(row.time)
 }
@@ -164,10 +170,10 @@ func (f *fill) maySearch() bool {
 	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
-// maySearchBehindNull reports whether the choice for a row without an id can be corrected if its key holds a null. A resent null takes
-// the time of the newest row, so the rows that follow it all lose, and the last one need not be the newest.
+// maySearchBehindNull reports whether the choice for a row without an id can be corrected because its source has lost to a null. A resent
+// null takes the time of the newest row, so the rows that follow it all lose, and the last one need not be the newest.
 func (f *fill) maySearchBehindNull() bool {
-	return !f.IsInsert && !f.hasID() && f.hasColumnTime && f.trust == certain
+	return f.meetsNull && !f.IsInsert && !f.hasID() && f.hasColumnTime && f.trust == certain
 }
 
 // correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
@@ -182,8 +188,8 @@ func (f *fill) correct(t *timeline, isTrimmed bool) {
 			f.follow(t.loser)
 		}
 		f.follow(t.winner)
-	case t.winner.isNull() && f.maySearchBehindNull():
-		if found := t.before(f.message); found != nil {
+	case f.maySearchBehindNull():
+		if found := t.rowBefore(f.time); found != nil {
 			f.follow(found)
 		}
 	case f.maySearch():

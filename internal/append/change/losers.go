@@ -30,7 +30,7 @@ func (e *earlier) readLosers(ctx context.Context, needsLosers map[*key]bool, has
 			continue
 		}
 		k.setLastStored(k.winner, k.winnerAt)
-		k.newest, k.newestAt = k.winner, k.winnerAt
+		k.newest, k.copies = k.winner, nil
 		if isNeeded || !isFoldedAsSet {
 			open = append(open, k)
 		}
@@ -65,10 +65,10 @@ func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, 
 		}
 		k := e.keys[string(m.Key)]
 		isLast := m.Position.After(k.oldestAt)
-		id := record.UniqueID(m)
-		isLaterCopy := k.newest.hasID() && id == k.newest.id && m.Position.After(k.newestAt)
-		isNewest := isLaterCopy || m.Position.After(k.winnerAt) && id.Compare(k.newest.id) > 0
-		if !isLast && !isNewest {
+		id, hasLost := record.UniqueID(m), m.Position.After(k.winnerAt)
+		isNewest := hasLost && id.Compare(k.newest.id) > 0
+		isCopy := hasLost && k.newest.hasID() && id == k.newest.id
+		if !isLast && !isNewest && !isCopy {
 			continue
 		}
 		loser, err := e.keep(m)
@@ -79,19 +79,33 @@ func (e *earlier) readLosersOf(ctx context.Context, original *manifest.Segment, 
 			k.setLastStored(loser, m.Position)
 		}
 		if isNewest {
-			k.newest, k.newestAt = loser, m.Position
+			k.newest, k.copies = loser, nil
+		}
+		if isNewest || isCopy {
+			k.addCopy(storedMessage{loser, m.Position})
 		}
 	}
 	return nil
 }
 
-// unlinked returns the winner of a key and its newest loser, as far as they lie before the linked messages.
+// addCopy keeps a copy of the newest change if it is the first or the last so far. A timeline needs no others.
+func (k *key) addCopy(c storedMessage) {
+	k.copies = append(k.copies, c)
+	slices.SortFunc(k.copies, func(a, b storedMessage) int { return a.at.Compare(b.at) })
+	if len(k.copies) > 2 {
+		k.copies = slices.Delete(k.copies, 1, 2)
+	}
+}
+
+// unlinked returns the winner of a key and the copies of its newest loser, as far as they lie before the linked messages.
 func (k *key) unlinked() (known []*message) {
 	if k.winner != nil && k.winnerAt.Before(k.oldestAt) {
 		known = append(known, k.winner)
 	}
-	if k.newest != k.winner && k.newestAt.Before(k.oldestAt) {
-		known = append(known, k.newest)
+	for _, c := range k.copies {
+		if c.at.Before(k.oldestAt) {
+			known = append(known, c.message)
+		}
 	}
 	return known
 }
