@@ -241,8 +241,8 @@ func (s *stream) String() string {
 	return text.String()
 }
 
-// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream needs no mark if
-// ids or a growing column tell its order. The cuts do not change the result.
+// The oracle is the database: a row whose doc can be proved has it or is marked, and an ordered stream with ids needs no mark.
+// The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	tier.Slow(t)
 	proved, compared := 0, 0
@@ -274,9 +274,7 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 
 // wantRightOrMarked compares the log with the database, and returns how many inherited docs were right.
 func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
-	movesKey := slices.ContainsFunc(s.events, func(e sent) bool { return e.op == "c" && e.doc == unsent })
-	columnTellsOrder := s.hasColumnTime && !s.goesBack && !movesKey
-	isCertain := s.isOrdered && (s.hasIDs || columnTellsOrder)
+	isCertain := s.isOrdered && s.hasIDs
 	log, isProvable := to.Originals(), s.provable()
 	for i, e := range s.events {
 		got := to.describe(log[i : i+1])

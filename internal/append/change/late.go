@@ -73,9 +73,6 @@ func (f *fill) isCopy(m *message) bool { return f.hasID() && m.id == f.id }
 func (u *unsent) setStoredTimes(k *key) {
 	held := cmp.Or(k.winner, &message{time: fold.Untimed})
 	for _, m := range k.messages() {
-		if m.fill != nil {
-			m.fill.meetsNull = held.isNull()
-		}
 		if m.takesTime {
 			m.time = held.time
 		}
@@ -107,10 +104,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		fillsAfter[arrived] = append(fillsAfter[arrived], f)
 		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
-		if winner == nil || winner.time.Before(arrived.time) {
-			continue
-		}
-		if needsLog := f.maySearchBehindNull() || f.maySearch() && !f.mayFollow(winner); !needsLog {
+		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
 			continue
 		}
 		if time, isSet := since[f.from]; !isSet || arrived.time.Before(time) {
@@ -170,12 +164,6 @@ func (f *fill) maySearch() bool {
 	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
-// maySearchBehindNull reports whether the choice for a row without an id can be corrected because its source has lost to a null. A resent
-// null takes the time of the newest row, so the rows that follow it all lose, and the last one need not be the newest.
-func (f *fill) maySearchBehindNull() bool {
-	return f.meetsNull && !f.IsInsert && !f.hasID() && f.hasColumnTime && f.trust == certain
-}
-
 // correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
 func (f *fill) correct(t *timeline, isTrimmed bool) {
 	switch {
@@ -188,10 +176,6 @@ func (f *fill) correct(t *timeline, isTrimmed bool) {
 			f.follow(t.loser)
 		}
 		f.follow(t.winner)
-	case f.maySearchBehindNull():
-		if found := t.rowBefore(f.time); found != nil {
-			f.follow(found)
-		}
 	case f.maySearch():
 		if found := t.before(f.message); found != nil {
 			f.follow(found)

@@ -182,16 +182,20 @@ func TestAnUpdateBehindRowsThatHaveLostIsTheSameAtEachCut(t *testing.T) {
 	reused := []event{row(insert(2, 1, "A")), null(1), row(insert(6, 1, "B")), row(update(8, 1, unsent))}
 	tied := []event{row(insert(1, 1, "A")), row(update(2, 1, unsent)), update(3, 1, "B").inColumn(2), row(update(4, 1, "C")), remove(5, 1), null(1)}
 	deleted := []event{row(insert(1, 1, "A")), row(update(2, 1, unsent)), remove(3, 1), null(1)}
+	lowered := []event{
+		insert(1, 1, "A").inColumn(3), update(2, 1, unsent).inColumn(9), remove(3, 1), null(1),
+		insert(4, 1, "B").inColumn(1), update(5, 1, unsent).inColumn(4), update(6, 1, unsent).inColumn(10),
+	}
 	second, third := update(2, 1, "B").inColumn(2), update(3, 1, unsent).inColumn(4)
 	for name, c := range map[string]struct {
 		events []event
 		want   string // the last row of the log
 	}{
-		"a late row behind a resent null": {withoutLSNs(slices.Concat(reused, reused[:3], reused[:1], reused[3:])...), "1 inexact"},
-		"a restart with a null":           {withoutLSNs(slices.Concat(reused, reused)...), "1=B"},
-		"a restart with equal columns":    {withoutLSNs(slices.Concat(tied, tied[:2])...), "1=A"},
-		"two restarts":                    {withoutLSNs(slices.Concat(deleted, deleted[1:], deleted[:2])...), "1=A"},
-		"copies that differ":              {[]event{insert(1, 1, "A").inColumn(9), third, second, third, update(5, 1, "C").inColumn(10), second, third}, "1 inexact"},
+		"a key that comes back with a smaller column": {withoutLSNs(lowered...), "1=B"},
+		"a restart with a null":                       {withoutLSNs(slices.Concat(reused, reused)...), "1=B"},
+		"a restart with equal columns":                {withoutLSNs(slices.Concat(tied, tied[:2])...), "1=A"},
+		"two restarts":                                {withoutLSNs(slices.Concat(deleted, deleted[1:], deleted[:2])...), "1=A"},
+		"copies that differ":                          {[]event{insert(1, 1, "A").inColumn(9), third, second, third, update(5, 1, "C").inColumn(10), second, third}, "1 inexact"},
 	} {
 		for cut := range c.events {
 			to := newTopic(t, byEventTime...)

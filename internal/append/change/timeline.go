@@ -67,20 +67,6 @@ func (t *timeline) before(m *message) *message {
 	return change
 }
 
-// rowBefore returns the newest row without an id that has an earlier time, or nil. One with the same time may be a later change.
-func (t *timeline) rowBefore(time segments.Instant) *message {
-	n, _ := slices.BinarySearchFunc(t.others, time, func(m *message, time segments.Instant) int {
-		if m.time.Before(time) {
-			return -1
-		}
-		return 1
-	})
-	if n == 0 {
-		return nil
-	}
-	return t.others[n-1]
-}
-
 // firstCopy returns the first row with an id, or nil.
 func (t *timeline) firstCopy(id segments.ChangeID) *message {
 	if at, isFound := t.find(id); isFound && !t.changes[at].first.deletes {

@@ -46,7 +46,6 @@ type fill struct {
 	own *key
 
 	hasColumnTime bool // its event time is that of a column, and so does not tell the order of the changes
-	meetsNull     bool // under order=event_time, its key holds a delete without an id when it arrives
 
 	// from is the key that the row had before the change, or nil if that is unknown. The search for the source begins at last,
 	// or if that is nil at the last message that the topic has of the key.
