@@ -197,10 +197,8 @@ func (f *feed) hidesOrder(first, second event) bool {
 		return (first.sentAt == 0 || second.sentAt == 0 || f.hasJitter) && (second.step <= f.readAt) != (second.time() < first.step)
 	case second.op == "r":
 		return (isSentAlike || f.hasJitter) && (first.step <= f.readAt) != (first.time() <= second.step)
-	case isOvertaken && newer.op == "c" && (older.op == "d" || older.op == "t") && newer.hasOldColumn():
-		return true // it loses to the row that the delete has not yet removed
 	case isOvertaken && newer.op == "c" && newer.hasOldColumn() && !older.hasOldColumn():
-		return true // the column decides between it and the deleted row, which has come late
+		return true // it loses by its column to the deleted row of its key, if that row or its delete has come late
 	case f.database == "mysql":
 		looksResent := f.hasMoved && newer.binlogFile < older.binlogFile
 		hasWaited := older.time() > newer.time()
