@@ -51,10 +51,15 @@ type stream struct {
 	isOrdered             bool // it has no late event and no snapshot, but the connector may have restarted
 }
 
-// drawStream draws the changes of two keys, and then delays and resends some, and adds rows of snapshots.
-func drawStream(random *rand.Rand) (s stream) {
+func drawStream(random *rand.Rand) stream {
+	hasIDs, hasColumnTime := random.IntN(5) > 0, random.IntN(3) == 0
+	return drawStreamWith(random, hasIDs, hasColumnTime)
+}
+
+// drawStreamWith draws the changes of two keys, and then delays and resends some, and adds rows of snapshots.
+func drawStreamWith(random *rand.Rand, hasIDs, hasColumnTime bool) (s stream) {
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
-	s = stream{hasIDs: !oneIn(5), hasColumnTime: oneIn(3), hasTies: oneIn(4), isOrdered: oneIn(6)}
+	s = stream{hasIDs: hasIDs, hasColumnTime: hasColumnTime, hasTies: oneIn(4), isOrdered: oneIn(6)}
 	s.goesBack = s.hasColumnTime && oneIn(2)
 	steps, snapshots := s.drawSteps(random)
 
@@ -183,13 +188,22 @@ func (s *stream) provable() []bool {
 			case before.step == e.step: // without ids, a copy looks like an earlier change with the same time
 				mayTakeLater = mayTakeLater || !s.hasIDs && !isProvable[j]
 			case before.step == e.follows && before.doc != "":
-				hasRowBefore = isProvable[j]
+				hasRowBefore = isProvable[j] && !s.looksLate(j, i)
 			}
 		}
 		isMisled := slices.ContainsFunc(s.hiders(i), func(older sent) bool { return !s.hasIDs || older.op == "r" || older.op == "" })
 		isProvable[i] = e.doc != unsent || hasRowBefore && !mayTakeLater && !isMisled
 	}
 	return isProvable
+}
+
+// looksLate reports whether row j has lost to an older one by a column that went back, and another row follows it before event i.
+// Without ids, the same events would arrive if the column had grown and row j were late.
+func (s *stream) looksLate(j, i int) bool {
+	row := s.events[j]
+	isOlderRow := func(o sent) bool { return o.id == row.id && o.doc != "" && o.step < row.step }
+	hasLost := slices.ContainsFunc(s.events[:j], func(o sent) bool { return isOlderRow(o) && o.time > row.time })
+	return !s.hasIDs && hasLost && slices.ContainsFunc(s.events[j+1:i], isOlderRow)
 }
 
 // hiders returns the events that hide an earlier change from event i: they are older than that change, but have arrived after its last
@@ -245,9 +259,44 @@ func (s *stream) String() string {
 // The cuts do not change the result.
 func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	tier.Slow(t)
+	tryStreams(t, drawStream)
+}
+
+// Few of those streams have an update that only a column orders, and that follows rows which have lost to a null.
+func TestUpdatesBehindAResentNullGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
+	tier.Slow(t)
+	tryStreams(t, func(random *rand.Rand) stream {
+		for {
+			if s := drawStreamWith(random, false, true); s.hasUpdateBehindLosers() {
+				return s
+			}
+		}
+	})
+}
+
+// hasUpdateBehindLosers reports whether a provable update follows at least two rows, which have all lost to the last null of their key.
+func (s *stream) hasUpdateBehindLosers() bool {
+	latest, nullTime, losers := make(map[int]int), make(map[int]int), make(map[int]int) // by key
+	for i, e := range s.events {
+		switch {
+		case e.op == "u" && e.doc == unsent && losers[e.id] >= 2 && s.provable()[i]:
+			return true
+		case e.doc == "":
+			nullTime[e.id], losers[e.id] = latest[e.id], 0
+		case e.time < nullTime[e.id]:
+			losers[e.id]++
+		default:
+			latest[e.id], nullTime[e.id], losers[e.id] = max(latest[e.id], e.time), 0, 0
+		}
+	}
+	return false
+}
+
+// tryStreams compares a stream of each seed with the database, and with its cuts.
+func tryStreams(t *testing.T, draw func(*rand.Rand) stream) {
 	proved, compared := 0, 0
 	seeds := eachSeed(t, func(t *testing.T, random *rand.Rand) {
-		s := drawStream(random)
+		s := draw(random)
 		whole := s.store(t, func() (bool, bool) { return false, false })
 		proved += s.wantRightOrMarked(t, whole)
 
@@ -272,6 +321,13 @@ func TestLateAndResentEventsGiveRightOrMarkedRowsAtEveryCut(t *testing.T) {
 	}
 }
 
+// needsNoMark reports whether a growing column tells the order of a stream in which no event is late. Without ids, nothing pairs the
+// insert of a key update with its delete.
+func (s *stream) needsNoMark() bool {
+	movesKey := slices.ContainsFunc(s.events, func(e sent) bool { return e.op == "c" && e.doc == unsent })
+	return s.isOrdered && s.hasColumnTime && !s.goesBack && !movesKey
+}
+
 // wantRightOrMarked compares the log with the database, and returns how many inherited docs were right.
 func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
 	isCertain := s.isOrdered && s.hasIDs
@@ -282,7 +338,7 @@ func (s *stream) wantRightOrMarked(t *testing.T, to *topic) (right int) {
 		case e.doc != unsent:
 		case got == fmt.Sprintf("%d=%s", e.id, e.trueDoc):
 			right++
-		case isCertain, isProvable[i] && log[i].Exactness == segments.Exact:
+		case isCertain, isProvable[i] && (log[i].Exactness == segments.Exact || s.needsNoMark()):
 			t.Fatalf("%s\nevent %d is stored as %s, and the database had %s", s, i+1, got, e.trueDoc)
 		}
 	}

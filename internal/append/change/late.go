@@ -96,6 +96,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 	fillsAfter := make(map[*message][]*fill)
 	keys := make(map[*key]bool)
 	since := make(map[*key]segments.Instant)
+	var behindNull []*key
 	for _, f := range u.fills {
 		arrived := f.arrivedAfter()
 		if arrived == nil {
@@ -104,6 +105,9 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		fillsAfter[arrived] = append(fillsAfter[arrived], f)
 		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
+		if winner != nil && f.isBehindNull(winner) {
+			behindNull = append(behindNull, f.from)
+		}
 		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
 			continue
 		}
@@ -112,6 +116,9 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		}
 	}
 	if err := u.earlier.readSince(ctx, since); err != nil {
+		return err
+	}
+	if err := u.earlier.readBackToWinners(ctx, behindNull); err != nil {
 		return err
 	}
 	isTrimmed := u.earlier.isTrimmed()
@@ -164,6 +171,12 @@ func (f *fill) maySearch() bool {
 	return f.IsInsert || f.hasID() && f.trust == certain && !f.isCopy(f.source)
 }
 
+// isBehindNull reports whether only a column orders an update, and the winner of its key is a null. A null that is sent again takes
+// the time of the newest row. So the rows that follow it all lose, and the winner does not show which of them has come late.
+func (f *fill) isBehindNull(winner *message) bool {
+	return winner.isNull() && !f.IsInsert && !f.hasID() && f.hasColumnTime
+}
+
 // correct makes the newest message before a change its source. isTrimmed says that the log may lack that message.
 func (f *fill) correct(t *timeline, isTrimmed bool) {
 	switch {
@@ -176,6 +189,10 @@ func (f *fill) correct(t *timeline, isTrimmed bool) {
 			f.follow(t.loser)
 		}
 		f.follow(t.winner)
+	case f.isBehindNull(t.winner):
+		if t.leader != nil && f.mayFollow(t.leader) {
+			f.follow(t.leader)
+		}
 	case f.maySearch():
 		if found := t.before(f.message); found != nil {
 			f.follow(found)

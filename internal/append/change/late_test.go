@@ -192,6 +192,7 @@ func TestAnUpdateBehindRowsThatHaveLostIsTheSameAtEachCut(t *testing.T) {
 		want   string // the last row of the log
 	}{
 		"a key that comes back with a smaller column": {withoutLSNs(lowered...), "1=B"},
+		"a late row behind a resent null":             {withoutLSNs(slices.Concat(reused, reused[:3], reused[:1], reused[3:])...), "1 inexact"},
 		"a restart with a null":                       {withoutLSNs(slices.Concat(reused, reused)...), "1=B"},
 		"a restart with equal columns":                {withoutLSNs(slices.Concat(tied, tied[:2])...), "1=A"},
 		"two restarts":                                {withoutLSNs(slices.Concat(deleted, deleted[1:], deleted[:2])...), "1=A"},

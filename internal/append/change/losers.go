@@ -145,6 +145,14 @@ func (e *earlier) readSince(ctx context.Context, since map[*key]segments.Instant
 	return nil
 }
 
+// readBackToWinners links all messages that have lost to the winners of some keys. It owns the list.
+func (e *earlier) readBackToWinners(ctx context.Context, keys []*key) error {
+	return e.readOlder(ctx, func() []*key {
+		keys = slices.DeleteFunc(keys, func(k *key) bool { return !k.oldestAt.After(k.winnerAt) })
+		return keys
+	})
+}
+
 // endWithTimedDelete returns those of some keys whose last message with an event time is a delete, in a topic with order=event_time.
 // That is their winner, or a later message that has lost to it, which lies in a segment with a time that is not after the winner's.
 func (e *earlier) endWithTimedDelete(ctx context.Context, keys []*key) (deleted []*key, _ error) {

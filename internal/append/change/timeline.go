@@ -9,6 +9,7 @@ import (
 // timeline puts the messages of a key that have arrived so far in the order of the database.
 type timeline struct {
 	winner  *message
+	leader  *message   // the row with the greatest time since the last delete, or nil; it may have lost to that delete
 	loser   *message   // the one with the greatest id that has lost to the winner, or nil
 	changes []copies   // the messages with ids, by id
 	others  []*message // the rows without ids, by time and then by arrival
@@ -22,6 +23,11 @@ func (t *timeline) add(m *message) {
 		t.winner, t.loser = m, nil
 	} else if m.hasID() && (t.loser == nil || !t.loser.isAfter(m)) {
 		t.loser = m
+	}
+	if m.deletes {
+		t.leader = nil
+	} else if t.leader == nil || !m.time.Before(t.leader.time) {
+		t.leader = m
 	}
 	switch at, isCopy := t.find(m.id); {
 	case m.isNull():
