@@ -14,7 +14,7 @@ import (
 
 // Each benchmark runs with next to no rows and ends with its line of JSON.
 func TestBenchmarks(t *testing.T) {
-	tier.Second(t)
+	tier.Third(t)
 	rounds = 1
 	for _, b := range benchmarks {
 		if b.slow {

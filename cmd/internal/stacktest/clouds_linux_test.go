@@ -25,8 +25,8 @@ func TestAWholePipelineRunsInEachCloud(t *testing.T) {
 	peers.EachCloud(t, func(t *testing.T, cloud peers.Cloud) {
 		for format, program := range map[string]string{"delta": "compact", "iceberg": "compact-iceberg"} {
 			t.Run(format, func(t *testing.T) {
-				if _, name, _ := strings.Cut(t.Name(), "/"); name != "gcs/delta" && name != "azure-hierarchical/iceberg" {
-					tier.Third(t) // those two have each client and each format
+				if _, name, _ := strings.Cut(t.Name(), "/"); name != "gcs/iceberg" {
+					tier.Third(t) // the second tier tests each client in objstore/open
 				}
 				runPipeline(t, cloud, format, program)
 			})

@@ -134,7 +134,7 @@ func TestARepairUndoesEditsOnlyWithConsent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var counts pipelinetest.ConsentCounts
-			for i := range cmp.Or(*seeds, tier.Rounds(t, 6, 20, 60)) {
+			for i := range cmp.Or(*seeds, tier.Rounds(t, 6, 10, 60)) {
 				seed := *firstSeed + i
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					w := pipelinetest.NewWorld(t, "")

@@ -221,7 +221,9 @@ func keepsTheContract(t *testing.T, start func(*testing.T) *world) {
 	})
 }
 
+// The second tier has the contract on MySQL, and Postgres's own cases in internal/test/postgres.
 func TestPostgresKeepsTheContractOfDatabases(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	server := peers.StartPostgresRelease(t, peers.NewestPostgres, "max_replication_slots=40")
 	for _, option := range []string{"publication=lake", "method=select"} {
