@@ -44,3 +44,5 @@ jobs:
         run: .ci/run
       - if: github.event_name == 'schedule'
         run: .ci/run all
+      - if: github.event_name == 'schedule' && !cancelled()
+        run: .ci/random-seeds postgres

@@ -41,7 +41,7 @@ func TestPostgresTablesSurviveKillsAndDDL(t *testing.T) {
 	onEachPostgres(t, func(t *testing.T, release string) {
 		for i := range *postgresSeeds {
 			seed := *postgresSeed + i
-			for _, place := range []string{"replication", "primary", "standby", "pooler", "wraparound"} { // all but the first with the method select
+			for _, place := range placesOn(release) {
 				t.Run(fmt.Sprint(place, ",seed=", seed), func(t *testing.T) {
 					t.Parallel()
 					newOrdeal(t, release, place, seed, iceberg).run()
@@ -49,6 +49,17 @@ func TestPostgresTablesSurviveKillsAndDDL(t *testing.T) {
 			}
 		}
 	})
+}
+
+// placesOn returns from where a release is read. All but replication use the method select, and the two releases share those places.
+func placesOn(release string) []string {
+	switch {
+	case tier.IsExhaustive():
+		return []string{"replication", "primary", "standby", "pooler", "wraparound"}
+	case release == peers.OldestPostgres:
+		return []string{"replication", "primary", "pooler"}
+	}
+	return []string{"replication", "standby", "wraparound"}
 }
 
 // ordeal is one run of a workload.

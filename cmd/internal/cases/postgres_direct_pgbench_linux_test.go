@@ -79,7 +79,11 @@ func TestAnAuditRaisesNoFalseAlarmUnderPgbench(t *testing.T) {
 			r.query("create publication lake for all tables")
 			r.startPgbench()
 			r.syncToOnePosition()
-			for run := range tier.Depth(t, 2, 50) {
+			audits := tier.Depth(t, 2, 12)
+			if tier.IsExhaustive() {
+				audits = 50
+			}
+			for run := range audits {
 				var other sync.WaitGroup
 				if run%2 == 1 {
 					other.Go(func() { r.sync(t.Context()) })

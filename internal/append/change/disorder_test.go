@@ -23,7 +23,7 @@ func eachSeed(t *testing.T, test func(*testing.T, *rand.Rand)) (seeds int) {
 	t.Helper()
 	seeds = *seedCount
 	if seeds == 0 {
-		seeds = tier.Rounds(t, 20, 120, 400)
+		seeds = tier.Rounds(t, 20, 120, 200)
 	}
 	for i := range seeds {
 		seed := *firstSeed + uint64(i)

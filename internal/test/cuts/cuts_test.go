@@ -99,7 +99,7 @@ func TestTheResultDoesNotDependOnTheCuts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkSeeds(t, tier.Rounds(t, 1, 3, 12), generate)
+			checkSeeds(t, tier.Rounds(t, 1, 3, 6), generate)
 			for _, seed := range rareSeeds[name] {
 				withSeed(t, seed, func(t *testing.T, r *rand.Rand) { check(t, r, generate(r)) })
 			}

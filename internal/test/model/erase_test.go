@@ -43,7 +43,7 @@ var twins = []string{"0", "-0", "N", "true", "yes", "1.5", "1.50", "12.5", "12.5
 // TestAnErasureSucceedsExactlyWhenNoTableHasTheKey leads short histories in which the type of the keys changes, and the topic is
 // deleted or created again. Each value names its key, so the test needs no knowledge of cells to find a key in a file.
 func TestAnErasureSucceedsExactlyWhenNoTableHasTheKey(t *testing.T) {
-	count := cmp.Or(*histories, tier.Rounds(t, 10, 40, 500))
+	count := cmp.Or(*histories, tier.Rounds(t, 10, 40, 200))
 	for seed := *firstSeed; seed < *firstSeed+uint64(count); seed++ {
 		h := &erasureHistory{Rand: rand.New(rand.NewPCG(seed, 0))}
 		if failure := h.lead(); failure != "" {

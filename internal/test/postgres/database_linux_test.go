@@ -34,15 +34,20 @@ type database struct {
 	role string // if it is set, the file reads with the method select, and as this role
 }
 
-// eachRelease runs each case on the oldest and the newest Postgres. The second tier has only the newest, and every third case.
+// eachRelease runs cases on the oldest and the newest Postgres. The second tier has every third case on the newest. The third tier
+// adds the other cases there, and the same sample on the oldest, which gets all cases in an exhaustive run.
 func eachRelease(t *testing.T, cases map[string]func(*database)) {
 	t.Parallel()
 	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {
 		t.Run(release, func(t *testing.T) {
 			server := peers.StartPostgresRelease(t, release, "max_replication_slots=100", "autovacuum=off")
 			for i, name := range slices.Sorted(maps.Keys(cases)) {
+				isSampled := i%3 == 0 || hasSeedFlag() || tier.IsExhaustive()
+				if !isSampled && release == peers.OldestPostgres {
+					continue
+				}
 				t.Run(name, func(t *testing.T) {
-					if i%3 != 0 && !hasSeedFlag() {
+					if !isSampled {
 						tier.Third(t)
 					}
 					d := newDatabase(t, server.Create(t))

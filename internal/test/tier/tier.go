@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	switchVariable = "LEDGERFOLD_TEST_PEERS"
-	dataVariable   = "LEDGERFOLD_TEST_DATA"
+	switchVariable     = "LEDGERFOLD_TEST_PEERS"
+	exhaustiveVariable = "LEDGERFOLD_TEST_EXHAUSTIVE"
+	dataVariable       = "LEDGERFOLD_TEST_DATA"
 )
 
 // These lines in the log of a test say that it has left work to a later tier.
@@ -39,8 +40,13 @@ var (
 
 // IsSwitchedOn reports whether the second tier runs; a test calls [IsSecond] instead. It accepts any value of the switch but
 // an empty or a false one, so that "yes" does not pass by skipping.
-func IsSwitchedOn() bool {
-	value := os.Getenv(switchVariable)
+func IsSwitchedOn() bool { return isOn(switchVariable) }
+
+// IsExhaustive reports whether the longest tests on Postgres run all their cases and rounds, of which the third tier has a sample.
+func IsExhaustive() bool { return isOn(exhaustiveVariable) }
+
+func isOn(variable string) bool {
+	value := os.Getenv(variable)
 	on, err := strconv.ParseBool(value)
 	return on || err != nil && value != ""
 }
