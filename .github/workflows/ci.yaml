@@ -17,7 +17,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 240 || 120 }} # with cold caches
+    timeout-minutes: ${{ github.event_name == 'schedule' && 330 || 120 }} # with cold caches
     steps:
       - uses: actions/checkout@v5
         with:
