@@ -54,7 +54,7 @@ func TestBatchesFromBrokersEqualTheirRowsWithAllOptions(t *testing.T) {
 			t.Run(name+" from "+logName, func(t *testing.T) {
 				t.Parallel()
 				var inBatches, oneByOne int64
-				for i := range cmp.Or(*seeds, tier.Depth(t, 2, 6)) {
+				for i := range cmp.Or(*seeds, tier.Depth(t, 3, 6)) {
 					seed := *firstSeed + i
 					s := &stream{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(crc32.ChecksumIEEE([]byte(name)))))}
 					generate(s)
