@@ -96,7 +96,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 	fillsAfter := make(map[*message][]*fill)
 	keys := make(map[*key]bool)
 	since := make(map[*key]segments.Instant)
-	var behindNull []*key
+	behindNull := make(map[*key]bool)
 	for _, f := range u.fills {
 		arrived := f.arrivedAfter()
 		if arrived == nil {
@@ -106,7 +106,7 @@ func (u *unsent) correctLate(ctx context.Context) error {
 		keys[f.from], keys[f.own] = true, true
 		winner := f.from.winner
 		if winner != nil && f.isBehindNull(winner) {
-			behindNull = append(behindNull, f.from)
+			behindNull[f.from] = true
 		}
 		if !f.maySearch() || winner == nil || f.mayFollow(winner) || winner.time.Before(arrived.time) {
 			continue

@@ -145,11 +145,10 @@ func (e *earlier) readSince(ctx context.Context, since map[*key]segments.Instant
 	return nil
 }
 
-// readBackToWinners links all messages that have lost to the winners of some keys. It owns the list.
-func (e *earlier) readBackToWinners(ctx context.Context, keys []*key) error {
+// readBackToWinners links all messages that have lost to the winners of some keys.
+func (e *earlier) readBackToWinners(ctx context.Context, keys map[*key]bool) error {
 	return e.readOlder(ctx, func() []*key {
-		keys = slices.DeleteFunc(keys, func(k *key) bool { return !k.oldestAt.After(k.winnerAt) })
-		return keys
+		return slices.DeleteFunc(slices.Collect(maps.Keys(keys)), func(k *key) bool { return !k.oldestAt.After(k.winnerAt) })
 	})
 }
 
